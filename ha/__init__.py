@@ -35,6 +35,7 @@ The other packages, and the module node_config:
     cli         the commands: `ha`, and Pacemaker's and Heartbeat's tools
     client      the Python API that commands and mgmtd call
     config      the YAML form, validation and conversion
+    drill       the job that examines a node for `ha resource drill`
     environment the files that set variables for agents, such as /etc/default/heartbeat
     ipc         the unix sockets between a node's processes
     masking     the one rule for what is secret, and the function that masks it
@@ -59,7 +60,7 @@ Imports form no cycle, and point down in the order below, which pyproject.toml e
 there are three exceptions: rmd asks ha.corosync for corosync.conf and the node's name, connectd uses lrmd's model,
 and ha.cli.server imports toolsd's daemon.
 
-    toolsd > cli > mgmtd > playground > admin | sim > client > config > crm
+    toolsd > cli > mgmtd > playground > admin | sim > client > drill > config > crm
         > pe | te | lrm | stonith | attrd | remote | haresources > cib > corosync, node_config > ccm > heartbeat | logd
         > shell > rmd > apphbd > runner > ipc > whole_file > sbd > environment > directives > root > recording
         > machine > escaping | log_events | masking | reachability | saved_text | system_calls > errors

@@ -278,6 +278,29 @@ class ChecksTried(Message, frozen=True, kw_only=True):
     failure: str = ""
 
 
+class FollowDrill(Message, frozen=True, kw_only=True):
+    """`ha resource drill` asks the crmd of `node` to begin a drill's job, or without a `plan`, whether that has ended.
+
+    Answered by DrillProgress. Releases before 0.4.0 do not know this request, and must not be sent it.
+    """
+
+    request_id: str
+    node: str
+    drill: str
+    plan: bytes = b""
+    """As in `ha.lrm.msg.RunDrill`."""
+    timeout_ms: int = 0
+
+
+class DrillProgress(Message, frozen=True, kw_only=True):
+    """The fields of `ha.lrm.msg.DrillEnded`. While the job runs, there is neither a report nor a failure."""
+
+    request_id: str
+    report: bytes = b""
+    failure: str = ""
+    is_interrupted: bool = False
+
+
 # Between crmds -------------------------------------------------------------------------------------------------------
 #
 # `view` and `term` identify the election that a DC has won: the view, and the number of the election within it.
@@ -492,9 +515,11 @@ class Relay(Message, frozen=True, kw_only=True):
     """A crmd forwards a program's request to the crmd that can answer it. Answered by Relayed with the same serial."""
 
     serial: int
-    request: GetState | Cleanup | FailResource | AddNode | RemoveNode | WatchTimeline | FollowTrial | TryChecks
+    request: (
+        GetState | Cleanup | FailResource | AddNode | RemoveNode | WatchTimeline | FollowTrial | FollowDrill | TryChecks
+    )
 
 
 class Relayed(Message, frozen=True, kw_only=True):
     serial: int
-    answer: State | Done | Timeline | TrialResults | ChecksTried
+    answer: State | Done | Timeline | TrialResults | DrillProgress | ChecksTried

@@ -5,7 +5,7 @@ Problem. These workers know resources that ACLs may hide, but have no CIB by whi
 
 Rule. Such a user gets only the requests and the fields that are listed here, so a new one is closed until it is listed.
 A user who may read the whole CIB gets everything but the reports of other nodes, which contain logs and earlier CIBs,
-and trials, which run an agent with the caller's parameters, or the caller's check.
+and trials and drills, which run an agent with the caller's parameters, or the caller's check.
 
 The cib applies the ACLs itself. As in Pacemaker, stonithd and attrd accept every request of a member of haclient.
 """
@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from ha.crm.msg import AddNode, Cleanup, FailResource, FollowTrial, GetState, RemoveNode, State, TryChecks
+from ha.crm.msg import AddNode, Cleanup, FailResource, FollowDrill, FollowTrial, GetState, RemoveNode, State, TryChecks
 from ha.ipc.restrictions import Reach
 from ha.logd.msg import GetEvidence, GetLevels, Reopen, SetLevel
 from ha.lrm.msg import GetMetadata, ListAgents
@@ -45,6 +45,8 @@ def refusal(request: Message, reach: Reach) -> str:
         return "while enable-acl is set, only root and hacluster may try a resource"
     if reach != "everything" and isinstance(request, TryChecks):
         return "while enable-acl is set, only root and hacluster may try a check"
+    if reach != "everything" and isinstance(request, FollowDrill):
+        return "while enable-acl is set, only root and hacluster may drill a resource"
     if reach == "part of the CIB":
         return "while enable-acl is set, this request needs the right to read the whole CIB"
     return ""

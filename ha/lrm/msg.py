@@ -334,6 +334,25 @@ class CheckTrialsEnded(Message, frozen=True, kw_only=True):
     """One for each trial, in the same order."""
 
 
+class RunDrill(Message, frozen=True, kw_only=True):
+    """The crmd asks lrmd to run the job of a resource drill. Answered by DrillEnded."""
+
+    drill: str
+    plan: bytes
+    """A `ha.drill.model.Plan`, which only the job reads."""
+    timeout_ms: int
+
+
+class DrillEnded(Message, frozen=True, kw_only=True):
+    """The job's `ha.drill.model.Report`, or why there is none."""
+
+    drill: str
+    report: bytes = b""
+    failure: str = ""
+    is_interrupted: bool = False
+    """The job had to make way for an operation."""
+
+
 class GetMetadata(Message, frozen=True, kw_only=True):
     """Asks lrmd for an agent's metadata. Sent by the crmd or a client, and answered by Metadata."""
 

@@ -149,11 +149,11 @@ class Runners:
         if end is None:
             end = End(fate="lost")
         if end.fate == "lost":
-            self._kill_agent(job_id)
+            self.kill_leftovers(job_id)
         on_end(end)
 
-    def _kill_agent(self, job_id: str) -> None:
-        """Kill the agent of a dead runner, so that it cannot run alongside the resource's next operation."""
+    def kill_leftovers(self, job_id: str) -> None:
+        """Kill what remains of a job whose runner has exited, so that it cannot run alongside the next operation."""
         holder = self._holder(job_id)
         if holder is not None and holder.pid > 0 and holder.start_ticks > 0:
             kill_session(holder)

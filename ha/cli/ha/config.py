@@ -12,6 +12,7 @@ from ha.cli.ha.conventions import examples, output_option, root_option
 from ha.cli.ha.convert import convert
 from ha.cli.render.terminal import Styled, line, print_json
 from ha.client.check import examine
+from ha.client.drill.suggestion import suggestions
 from ha.client.exit_codes import Exit
 from ha.root import Root
 
@@ -37,12 +38,16 @@ def check(root: Root, as_json: bool) -> None:
     """
     findings = list(examine(root))
     errors = sum(each.severity == "error" for each in findings)
+    advice = suggestions(root)
     if as_json:
-        print_json({"errors": errors, "warnings": len(findings) - errors, "problems": findings})
+        print_json({"errors": errors, "warnings": len(findings) - errors, "problems": findings, "suggestions": advice})
     else:
         for each in findings:
             line(Styled(f"{each.severity}:", "bad" if each.severity == "error" else "warning"), " ", each.text)
             if each.remedy:
                 line(each.remedy, indent=4)
+        for each in advice:
+            line(f"suggestion: {each.text}")
+            line(each.remedy, indent=4)
         line(f"errors: {errors}, warnings: {len(findings) - errors}")
     raise SystemExit(Exit.CONFIGURATION if errors else Exit.OK)

@@ -8,6 +8,7 @@ import click
 from ha.cib.language.node_names import node_key
 from ha.cli.ha.changing import carry_out, deleted, show_plan, show_result, waiting, warn_of_idle_timeout
 from ha.cli.ha.conventions import Mode, Verbs, changed_values, changing_verb, examples, key_values, reading_verb
+from ha.cli.ha.resource_drill import drill
 from ha.cli.ha.resource_trial import try_resource
 from ha.cli.render import terminal
 from ha.cli.render.plan import MAX_LISTED
@@ -169,6 +170,7 @@ def set_values(
     carry_out(root, proposal, mode, done, unchanged="nothing to change", approved=yes)
 
 
+resource.add_command(drill)
 resource.add_command(try_resource)
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ha.cib.language import preflight
 from ha.cib.language.options import ClusterOptions
 from ha.client.check.cib_traps import traps
 from ha.client.check.fence_traps import fence_traps
@@ -28,7 +29,7 @@ from ha.root import Root
 
 POLICY = ClusterOptions.no_quorum_policy.name
 PREVENT_A_START = ("agent", "missing-parameter")
-NOT_IN_VALUE_ERRORS = ("multiple-active", "requires")
+NOT_IN_VALUE_ERRORS = ("multiple-active", "requires", *preflight.ATTRIBUTES.values())
 
 
 def errors(root: Root, cluster: Cluster, catalog: Catalog) -> Iterator[Problem]:

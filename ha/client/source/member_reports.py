@@ -38,6 +38,11 @@ class MemberReport(Struct, frozen=True):
     def report(self) -> NodeReport | None:
         return None if self.state is None else self.state.report
 
+    @property
+    def is_before_0_4(self) -> bool:
+        """True if the member must not be sent the requests that release 0.4.0 has added."""
+        return self.gap == "earlier release" or self.release.startswith("0.3.")
+
 
 def member_reports(
     root: Root, nodes: Collection[str], timeout_ms: int = ANSWER_TIMEOUT_MS, *, with_links: bool = False,

@@ -25,7 +25,7 @@ from ha.client.source.member_reports import MemberReport, member_reports
 from ha.client.source.optional import ANSWER_TIMEOUT_MS, cib_errors, fencing_status, try_ask
 from ha.client.source.tie_breaker import tie_breaker_findings
 from ha.client.source.waits import dc_state
-from ha.client.status import local
+from ha.client.status import drills, local
 from ha.client.status.absent_peer import newer_configurations
 from ha.client.status.actions import is_slow
 from ha.client.status.corosync import Corosync, membership_problems
@@ -130,6 +130,7 @@ def _observe(root: Root, cib: bytes, cluster: Cluster) -> Observations:
     fencing = of_stonithd.result() if of_stonithd else None
     faults = _disk_faults(root, reports, asks_cib="cib" not in down)
     disks = disk_problems(faults, _view_of_ccm(root) if faults and "ccm" not in down else None)
+    drilled = () if is_partial or "attrd" in down else drills.read_findings(root, cluster, reports)
     return Observations(
         node=root.node_name() if own is None else own.name,
         dc=dc,
@@ -143,7 +144,7 @@ def _observe(root: Root, cib: bytes, cluster: Cluster) -> Observations:
         is_cib_partial=is_partial,
         causes=(*local.worker_problems(root, down), *disks, *(() if is_partial else _isolation(root, cluster, peers))),
         other_findings=findings,
-        readiness=() if is_partial else (*_node_checks(root, cluster, reports, down, findings),),
+        readiness=() if is_partial else (*_node_checks(root, cluster, reports, down, findings), *drilled),
     )
 
 

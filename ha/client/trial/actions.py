@@ -10,23 +10,24 @@ from msgspec import Struct
 
 from ha.cib.language.history import NOT_RUNNING, UNIMPLEMENTED
 from ha.cib.language.node_names import node_key
+from ha.client.drill.tasks import VALIDATE as VALIDATE
+from ha.client.drill.tasks import agent_of, validation_meta
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.plan.model import configured_name
 from ha.client.source.member_reports import member_reports
 from ha.client.source.workers import ask
-from ha.crm.model import FEATURE_SET
 from ha.crm.model.history import is_failure
 from ha.crm.msg import FollowTrial, TrialResults, Validation
 from ha.lrm.model.classes import EXIT_REASON_PREFIX
 from ha.lrm.msg import OperationResult
-from ha.lrm.msg import Resource as Agent
 from ha.pe import view
-from ha.pe.core.configuration.operations import find_operation, is_probe, operation_meta, parameters
+from ha.pe.core.configuration.operations import is_probe, parameters
 from ha.pe.model.cluster import Cluster, Node, Resource
 from ha.root import Root
 
-VALIDATE = "validate-all"
+_NEVER_VALID = frozenset({"ocf:heartbeat:nginx"})
+"""The stock agents whose validate-all fails on a healthy host."""
 
 
 class Action(Struct, frozen=True):
@@ -94,18 +95,16 @@ class Members:
 def _obstacle(part: Resource, node: Node) -> str:
     if part.xml.get("class") != "ocf":
         return "only OCF agents can validate"
+    if view.agent_name(part) in _NEVER_VALID:
+        return "this agent's validation also fails on a healthy host"
     if not view.is_there(node) or node.maintenance:
         return f"the node is {'in maintenance' if view.is_there(node) else 'offline'}"
     return "a remote node cannot validate" if node.is_remote_kind else ""
 
 
 def _validation(part: Resource, node: Node) -> Validation:
-    own = operation_meta(part, node, VALIDATE, 0, find_operation(part, VALIDATE, 0))
-    meta = {**part.meta, **own, "on_node": node.name, "crm_feature_set": FEATURE_SET}
-    agent = Agent(
-        part.id if part.unique else part.xml_id, *(part.xml.get(key) or "" for key in ("class", "type", "provider"))
-    )
-    return Validation(agent, int(own["timeout"]), parameters(part, node), meta)
+    meta = validation_meta(part, node)
+    return Validation(agent_of(part), int(meta["timeout"]), parameters(part, node), meta)
 
 
 def _is_shown(result: OperationResult) -> bool:

@@ -24,7 +24,17 @@ from ha.crm.core.member.role_changes import DcLost, Deposed, Elected, Following,
 from ha.crm.core.member.shutdown import QUERY_ID
 from ha.heartbeat.msg import LinkStatus, ModuleStatus, Nodes, NodeStatus
 from ha.log_events import DcElected, NodeFenced
-from ha.lrm.msg import Account, AgentChanged, Cancelled, CheckTrialsEnded, Forgotten, History, Metadata, OperationResult
+from ha.lrm.msg import (
+    Account,
+    AgentChanged,
+    Cancelled,
+    CheckTrialsEnded,
+    DrillEnded,
+    Forgotten,
+    History,
+    Metadata,
+    OperationResult,
+)
 from ha.machine import (
     Client,
     Connected,
@@ -221,6 +231,7 @@ class Controller:
         self._context.on_unlinked(peer.module)
         self.member.lease.on_unlinked(peer.module)
         self.member.node_reports.on_unlinked(peer.module)
+        self.member.drills.on_unlinked(peer.module)
         self.member.check_trials.on_unlinked(peer.module)
         if self.dc is not None:
             self.dc.on_unlinked(peer.module)
@@ -432,6 +443,8 @@ class Controller:
             router.answer(call, self.member.trials.follow(request))
         elif isinstance(request, msg.TryChecks):
             self.member.check_trials.begin(call, request)
+        elif isinstance(request, msg.FollowDrill):
+            router.answer(call, self.member.drills.follow(request))
         elif isinstance(request, msg.WatchTimeline):
             router.answer(call, msg.Timeline(request_id=request.request_id, phases=list(self.member.timeline.phases)))
         else:
@@ -473,6 +486,7 @@ _WORKER_TO_MEMBER: dict[tuple[str, type], Callable[[Member, Any], None]] = {
     ("lrmd", OperationResult): lambda member, m: member.on_result(m),
     ("lrmd", Cancelled): lambda member, m: member.executor.on_request_done(m.user_data),
     ("lrmd", Forgotten): lambda member, m: member.executor.on_forgotten(m),
+    ("lrmd", DrillEnded): lambda member, m: member.drills.on_ended(m),
     ("lrmd", Metadata): lambda member, m: member.metadata.on_metadata(m),
     ("lrmd", CheckTrialsEnded): lambda member, m: member.check_trials.on_ended(m),
     ("lrmd", AgentChanged): lambda member, m: member.metadata.on_agent_changed(m),

@@ -22,6 +22,7 @@
     emergency_stop   stops all resources when the crmd cannot
     adoption         takes over the jobs and records of the previous lrmd
     alerts           runs alert agents
+    drills           runs the job of a resource drill, and kills it before a start or stop
     metadata         caches agent metadata
     activities       derives each resource's current state
     units, unit_*    operations on systemd units

@@ -13,6 +13,7 @@ from ha.lrm.core.alerts import ALERT_TIMER, Alerts
 from ha.lrm.core.check_trials import CheckTrials
 from ha.lrm.core.cleanup import Cleanup
 from ha.lrm.core.completion import Completion
+from ha.lrm.core.drills import Drills
 from ha.lrm.core.emergency_stop import STOP_ORDER_TIMER, EmergencyStop
 from ha.lrm.core.excuses import Excuses
 from ha.lrm.core.forwarding import START_TIMER, Forwarding
@@ -44,6 +45,7 @@ from ha.lrm.msg import (
     Activities,
     Agents,
     CancelOperation,
+    DrillEnded,
     ExcuseTimeouts,
     ForgetResource,
     GetAccount,
@@ -55,6 +57,7 @@ from ha.lrm.msg import (
     Metadata,
     RunAlert,
     RunCheckTrials,
+    RunDrill,
     RunOperation,
     WithdrawBeginnings,
 )
@@ -108,6 +111,7 @@ class ResourceManager:
         self._emergency_stop = EmergencyStop(outbox, resources, slots, jobs, self._requests)
         self._alerts = Alerts(outbox)
         self._check_trials = CheckTrials(outbox, jobs)
+        self._drills = Drills(outbox, resources, jobs)
         self._adoption: Adoption | None = None
         """Set from the start of lrmd until the previous lrmd's jobs have been adopted."""
         self._held: deque[Received] = deque()
@@ -221,14 +225,19 @@ class ResourceManager:
             case ConnectionLost() if sender == CONNECTD:
                 self._recurring.run_now(message.node)
             case StopResources() if sender == RMD:
+                self._drills.interrupt()
                 self._emergency_stop.begin()
             case ForgetResource() if self._emergency_stop.has_begun:
                 pass  # a resource that is being stopped keeps its history; the crmd asks again
             case ForgetResource() if sender == CRMD:
                 self._emergency_stop.before_cleanup(message.resource_id)
                 self._cleanup.forget(message)
+                self._drills.forget(message.resource_id)
             case RunOperation() if sender == CRMD:
+                self._drills.before_operation(message)
                 self._requests.on_request(message)
+            case RunDrill() if sender == CRMD:
+                self._drills.run(message)
             case CancelOperation() if sender == CRMD:
                 self._recurring.cancel(message)
             case WithdrawBeginnings() if sender == CRMD:
@@ -272,6 +281,8 @@ class ResourceManager:
                 self._check_trials.on_result(name, outcome)
             case "alert", AgentResult():
                 self._alerts.on_job_ended(name, outcome)
+            case "drill", DrillEnded():
+                self._drills.on_job_ended(outcome)
             case "find", ProcessFound() | ProcessUnknown():
                 self._watches.on_process_found(int(name), outcome)
             case "watch", ProcessEnded():

@@ -7,6 +7,7 @@ import hashlib
 import itertools
 import uuid
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 from msgspec.structs import replace
@@ -18,6 +19,7 @@ from ha.lrm.io.agent_secrets import AgentSecrets
 from ha.lrm.io.alerts import ALERT_JOB_PREFIX, alert_job
 from ha.lrm.io.cgroups import Cgroups
 from ha.lrm.io.checks import CheckAdapter
+from ha.lrm.io.drills import run_drill
 from ha.lrm.io.members import MARK, Members
 from ha.lrm.io.processes import ProcessWatcher, offered_pid_file
 from ha.lrm.io.results import agent_result
@@ -26,6 +28,7 @@ from ha.lrm.model import codes
 from ha.lrm.model.classes import CallError, Surroundings, call
 from ha.lrm.model.execution import (
     CHECK_JOB_PREFIX,
+    DRILL_JOB_PREFIX,
     AdoptAgents,
     AgentResult,
     AgentsFound,
@@ -45,6 +48,7 @@ from ha.lrm.model.execution import (
     RunAgent,
     RunAlertAgent,
     RunCheck,
+    RunDrillJob,
     UnwatchProcess,
     WatchProcess,
 )
@@ -83,6 +87,7 @@ class AgentAdapter:
     requests: tuple[type, ...] = (
         RunAgent, AwaitAgent, KillAgent, DropJob, KeepRecord, AdoptAgents, ReadMetadata, FindAgents, RunAlertAgent,
         FindProcess, WatchProcess, UnwatchProcess, GatherEvidence, KillProcesses, ReadStopOrder, RunCheck,
+        RunDrillJob,
     )  # fmt: skip
 
     def __init__(self, root: Root, spool: Spool, places: AgentPlaces | None = None) -> None:
@@ -131,6 +136,8 @@ class AgentAdapter:
                 self._run_alert(operation, request)
             case RunCheck():
                 self._checks.run(request, lambda result: self._loop.finish(operation, result))
+            case RunDrillJob():
+                run_drill(self._root, self._loop.node, self._runners, request, partial(self._loop.finish, operation))
             case AwaitAgent(job=job):
                 agent_class = request.resource.agent_class
                 # A systemd unit never has a result in the spool.
@@ -151,7 +158,8 @@ class AgentAdapter:
                 self._loop.finish(operation, failed or Done())
             case AdoptAgents():
                 # Alert agents that the previous lrmd started may finish, since their recipients still want the alert.
-                adopted = self._runners.adopt(kill=(METADATA_JOB_PREFIX, CHECK_JOB_PREFIX), let_end=(ALERT_JOB_PREFIX,))
+                unwanted = (METADATA_JOB_PREFIX, CHECK_JOB_PREFIX, DRILL_JOB_PREFIX)
+                adopted = self._runners.adopt(kill=unwanted, let_end=(ALERT_JOB_PREFIX,))
                 self._loop.finish(operation, adopted)
             case ReadMetadata():
                 self._choose_class(

@@ -3,6 +3,7 @@
 
     RunAgent, AwaitAgent, RunAlertAgent  -> AgentResult
     RunCheck                             -> CheckResult
+    RunDrillJob                          -> DrillEnded
     KillAgent, DropJob, UnwatchProcess   -> Done
     KeepRecord                           -> Done or OSError
     AdoptAgents                          -> Adopted
@@ -23,9 +24,10 @@ from __future__ import annotations
 import msgspec
 
 from ha.cib.language.checks import Check
-from ha.lrm.msg import ExecutionStatus, Resource
+from ha.lrm.msg import ExecutionStatus, Resource, RunDrill
 
 CHECK_JOB_PREFIX = "check-"
+DRILL_JOB_PREFIX = "drill-"
 
 
 class RunAgent(msgspec.Struct, frozen=True, kw_only=True):
@@ -99,6 +101,18 @@ class CheckResult(msgspec.Struct, frozen=True, kw_only=True):
     """Why the attempt has failed, or "" if it has passed."""
     is_permanent: bool = False
     """The check cannot run on this node, so a start need not wait for it."""
+
+
+class RunDrillJob(msgspec.Struct, frozen=True, kw_only=True):
+    """Run the job of a resource drill. It is dropped automatically, and a restarted lrmd kills it."""
+
+    job: str
+    """Begins with DRILL_JOB_PREFIX."""
+    request: RunDrill
+    start_ages_ms: dict[str, int]
+    """The time since each resource was asked to start. The job takes a newer file for that resource's own."""
+    start_times_s: dict[str, int]
+    """The less exact Unix times of starts, which include those under an earlier lrmd."""
 
 
 class KillAgent(msgspec.Struct, frozen=True, kw_only=True):

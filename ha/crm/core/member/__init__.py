@@ -19,6 +19,7 @@ own_fencing     whether the peer of two nodes would end this machine by fencing 
 sbd_guard       which nodes run sbd
 request_router  forwards the requests of programs; `node_list` has ccm add and delete nodes
 node_reports    asks rmd, lrmd and connectd what really runs on this node
+drills          passes the job of a resource drill to lrmd, and keeps its report
 timeline        the phases of a recovery
 local_state     the record in which the most used parts are passed to the others
 

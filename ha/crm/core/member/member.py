@@ -16,6 +16,7 @@ from ha.crm.core.member.configuration import KnownConfiguration
 from ha.crm.core.member.confirmations import Confirmations
 from ha.crm.core.member.context import Context, Settings
 from ha.crm.core.member.dc_memory import CibSubscription, Counter
+from ha.crm.core.member.drills import Drills
 from ha.crm.core.member.election import Election
 from ha.crm.core.member.engines import ENGINES, Engines
 from ha.crm.core.member.executor import Executor
@@ -76,6 +77,7 @@ class Member:
         self.reports = Reports(context, role)
         self.metadata = MetadataCache(context)
         self.trials = Trials(context)
+        self.drills = Drills(context)
         self.executor = Executor(context, role, self.reports, self.metadata, self.alerts, self.trials)
         self.monitor_excuse = MonitorExcuse(self.local)
         self.remote_sessions = RemoteSessions(context, self.reports, self.executor)

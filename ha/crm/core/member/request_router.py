@@ -19,7 +19,9 @@ from ha.crm.msg import (
     ChecksTried,
     Cleanup,
     Done,
+    DrillProgress,
     FailResource,
+    FollowDrill,
     FollowTrial,
     GetState,
     NodeReport,
@@ -34,8 +36,10 @@ from ha.crm.msg import (
 )
 from ha.machine import Client, Local
 
-Request: TypeAlias = GetState | Cleanup | FailResource | AddNode | RemoveNode | WatchTimeline | FollowTrial | TryChecks
-Answer: TypeAlias = State | Done | Timeline | TrialResults | ChecksTried
+Request: TypeAlias = (
+    GetState | Cleanup | FailResource | AddNode | RemoveNode | WatchTimeline | FollowTrial | FollowDrill | TryChecks
+)
+Answer: TypeAlias = State | Done | Timeline | TrialResults | DrillProgress | ChecksTried
 
 RELAY_WAIT_MS = 5_000
 MAX_RELAYED = 256
@@ -102,7 +106,8 @@ class RequestRouter:
     def on_relay(self, sender: str, message: Relay) -> Call | None:
         """Return the call that a peer has forwarded. If it needs the DC and this node is not, refuse it instead."""
         call = Call(RemoteCaller(sender, message.serial), message.request)
-        if isinstance(message.request, GetState | WatchTimeline | FollowTrial | TryChecks) or self._role.is_dc:
+        is_for_member = isinstance(message.request, GetState | WatchTimeline | FollowTrial | FollowDrill | TryChecks)
+        if is_for_member or self._role.is_dc:
             return call
         self._refuse(call, f"{self._context.node} is not DC")
         return None
@@ -137,7 +142,7 @@ class RequestRouter:
             if request.node == THE_DC and THE_DC not in self._membership.nodes:
                 return self._role.dc_node
             return request.node or self._context.node
-        if isinstance(request, FollowTrial | TryChecks):
+        if isinstance(request, FollowDrill | FollowTrial | TryChecks):
             return request.node
         if isinstance(request, WatchTimeline):
             return self._role.dc_node or self._context.node
@@ -152,6 +157,8 @@ class RequestRouter:
             self.answer(call, TrialResults(request_id=request.request_id, failure=reason))
         elif isinstance(request, TryChecks):
             self.answer(call, ChecksTried(request_id=request.request_id, failure=reason))
+        elif isinstance(request, FollowDrill):
+            self.answer(call, DrillProgress(request_id=request.request_id, failure=reason))
         else:
             self.answer(call, Done(request_id=request.request_id, rc=RC_NO_DC, reason=reason))
 

@@ -1,0 +1,157 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The shared record of the resource drills (`ha.client.drill`), and the warnings that follow from it.
+
+A resource that has not been drilled yet adds nothing to the status, because its drill follows within seconds.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterator, Mapping
+
+import msgspec
+from msgspec import Struct
+from msgspec.structs import replace
+
+from ha.client.errors import ClientError
+from ha.client.problems import Problem
+from ha.client.source import attributes, shared_records
+from ha.client.source.member_reports import MemberReport
+from ha.client.source.optional import ANSWER_TIMEOUT_MS
+from ha.client.source.workers import connected
+from ha.client.status.model import Finding
+from ha.masking import mask_value
+from ha.pe import view
+from ha.pe.model.cluster import Cluster, Node, Resource
+from ha.pe.model.roles import Role, parse_role
+from ha.root import Root
+
+OWNER, NAME = "#readiness", "resource-drill"
+EARLIER_RELEASE = "it runs an earlier release"
+MIN_INTERVAL_S = 10
+GRACE_S = 1_800
+"""How late a drill may be. It can wait for a busy cluster, and then take some minutes."""
+_ENDED_BY_A_START = frozenset({"agent", "unit-unusable", "program-missing", "file-missing", "validation-failed"})
+"""The problems that a successful start on the node disproves."""
+
+
+class Found(Struct, frozen=True):
+    resource: str
+    node: str
+    definition: str
+    """The result of `definition_of` for the resource that was drilled."""
+    was_running: bool
+    at_s: int
+    finding: Problem | str
+    """A sentence says what could not be checked."""
+
+
+class Record(Struct, frozen=True, omit_defaults=True):
+    findings: tuple[Found, ...] = ()
+    gaps: dict[str, str] = {}
+    """Why each of these nodes could not be drilled."""
+    drilled_at_s: int = 0
+    """When all resources were last drilled."""
+
+    # What only the DC's schedule needs:
+    interval_s: int = 0
+    stamp: str = ""
+    """The versions of the configuration and of the membership for which the schedule was made."""
+    done: tuple[str, ...] = ()
+    """The digests of the tasks that have a result."""
+    retry_at_s: int = 0
+    next_validation: str = ""
+    """The resource at which the budget for validate-all has ended."""
+
+
+def load(root: Root) -> Record | None:
+    """Return the record, or None if there is none. The next drill replaces a damaged one. Raises ClientError."""
+    with connected(root, "attrd", timeout_ms=ANSWER_TIMEOUT_MS) as attrd:
+        found = attributes.query(attrd, OWNER, NAME, ANSWER_TIMEOUT_MS)
+    try:
+        return shared_records.decode(found[0].value, Record) if found and found[0].value else None
+    except shared_records.DamagedRecord:
+        return None
+
+
+def store(root: Root, record: Record) -> None:
+    """Raises ClientError."""
+    with connected(root, "attrd") as attrd:
+        shared_records.store(attrd, OWNER, NAME, record, 5 * ANSWER_TIMEOUT_MS)
+
+
+def read_findings(root: Root, cluster: Cluster, reports: Mapping[str, MemberReport]) -> list[Finding]:
+    """Return the result of `drill_findings` for the stored record."""
+    settled_s = min((each.report.view_age_ms for each in reports.values() if each.report), default=0) // 1000
+    try:
+        return list(drill_findings(cluster, load(root), settled_s))
+    except ClientError as error:
+        return [f"the result of the resource drill cannot be read: {error}"] if interval_s(cluster) else []
+
+
+def drill_findings(cluster: Cluster, record: Record | None, settled_s: int) -> Iterator[Finding]:
+    """Yield the findings that still hold, and what was not checked. `settled_s` is the age of the membership."""
+    record, interval = record or Record(), interval_s(cluster)
+    instances = instances_by_id(cluster) if record.findings else {}
+    for each in record.findings:
+        if not _still_holds(each, instances.get(each.resource, []), cluster.node(each.node)):
+            continue
+        if isinstance(each.finding, str):
+            yield from [each.finding] if interval else []
+        elif interval or cluster.now - each.at_s < GRACE_S:  # a DC of an earlier release would never end it
+            yield replace(each.finding, checked_at_s=each.at_s)
+    if not interval or sum(not node.is_remote_kind for node in cluster.nodes) < 2:
+        return
+    for name, reason in record.gaps.items():
+        if _is_drilled(cluster.node(name)):
+            yield f"the resource drill has left out {name}: {reason}"
+    if (cluster.now - record.drilled_at_s - interval if record.drilled_at_s else settled_s) > GRACE_S:
+        yield "the resource drill is overdue; to run it now: ha resource drill"
+
+
+def instances_by_id(cluster: Cluster) -> dict[str, list[Resource]]:
+    """Return the instances of each primitive that is configured outside a bundle."""
+    instances: dict[str, list[Resource]] = {}
+    for each in view.primitives(cluster.resources):
+        if not each.removed and not each.is_bundled:
+            instances.setdefault(each.xml_id, []).append(each)
+    return instances
+
+
+def _still_holds(found: Found, instances: list[Resource], node: Node | None) -> bool:
+    if not instances or not _is_drilled(node) or why_unwatched(instances):
+        return False
+    is_running = any(node in each.active and not (each.failed or each.pending_action == "start") for each in instances)
+    if is_running and not found.was_running and getattr(found.finding, "code", "") in _ENDED_BY_A_START:
+        return False
+    return definition_of(instances[0]) == found.definition
+
+
+def _is_drilled(node: Node | None) -> bool:
+    return node is not None and view.is_there(node) and not node.maintenance
+
+
+def interval_s(cluster: Cluster) -> int:
+    """Return the time between two drills of all resources, or 0 if they are off."""
+    interval_ms = cluster.options.resource_drill_interval_ms
+    return max(MIN_INTERVAL_S, interval_ms // 1000) if interval_ms else 0
+
+
+def why_unwatched(instances: list[Resource]) -> str:
+    """Return why the cluster would not move a primitive after a failure, or ""."""
+    if parse_role(instances[0].meta.get("target-role")) is Role.STOPPED:
+        return "it is disabled"
+    return "" if any(each.managed for each in instances) else "it is unmanaged, blocked or in maintenance"
+
+
+def definition_of(part: Resource) -> str:
+    """Return a digest of a primitive's agent, parameters and preflight. It covers no secret."""
+    pairs = ((each.get("name", ""), each.get("value", "")) for each in part.xml.iterfind("*/nvpair"))
+    own = (each for each in part.xml.iterfind("meta_attributes/nvpair"))
+    ignored = {name for each in own if not (name := each.get("name", "")).startswith("preflight-")}
+    values = sorted((name, mask_value(name, value)) for name, value in pairs if name not in ignored)
+    return short_digest(part.xml_id, part.agent, values)
+
+
+def short_digest(*values: object) -> str:
+    return hashlib.sha256(msgspec.json.encode(values)).hexdigest()[:8]

@@ -1,0 +1,205 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Examines this node for all subjects of a plan."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Mapping
+from typing import BinaryIO
+
+import msgspec
+from msgspec.structs import replace
+
+from ha.config.agent_cache import CachedAgentFiles
+from ha.config.agent_files import METADATA_TIMEOUT_S
+from ha.config.agent_metadata import Agent, AgentError, Metadata, read_metadata
+from ha.drill import trees
+from ha.drill.model import Control, Facts, Outcome, Plan, Report, Subject, Tree
+from ha.drill.patience import FileSystems
+from ha.drill.places import Places, named_paths
+from ha.drill.programs import Programs
+from ha.drill.sandbox import Isolation
+from ha.drill.units import SystemdError, Unit, read_units
+from ha.heartbeat.model.authkeys import AuthKeysError
+from ha.lrm.model.units import unit_name
+from ha.masking import secrets_in
+from ha.root import Root
+from ha.runner import secrets
+from ha.runner.places import agent_environment
+
+_OUT_OF_TIME = Outcome("postponed", "the time for the drill is over")
+
+
+def main(source: BinaryIO, sink: BinaryIO) -> None:
+    plan = msgspec.json.decode(source.readline(), type=Plan)
+    starts = msgspec.json.decode(source.readline(), type=dict[str, int])
+    sink.write(msgspec.json.encode(Examination(Root.choose(), plan, starts).report()))
+    sink.flush()
+
+
+class Examination:
+    """`starts` has the Unix time in ms at which each resource was started on this node."""
+
+    def __init__(self, root: Root, plan: Plan, starts: Mapping[str, int]) -> None:
+        self._root, self._plan, self._starts = root, plan, starts
+        self._deadline = time.monotonic() + plan.limit_ms / 1000
+        self._environment = agent_environment(root, root.node_name())
+        self._agents = CachedAgentFiles(root, METADATA_TIMEOUT_S, trusts_cache=True)
+        self._programs = Programs(root, self._environment)
+        self._file_systems = FileSystems()
+        self._places = Places(self._file_systems, self._environment["PATH"])
+        self._metadata: dict[Agent, Metadata | None] = {}
+        self._validations: dict[object, Outcome] = {}
+        self._validation_ms = 0
+        self._units: dict[str, Unit] = {}
+        """By the id of the resource."""
+
+    def report(self) -> Report:
+        """Run the programs first, because a fork is unsafe once a thread waits for a dead mount."""
+        subjects = self._plan.subjects
+        controls = tuple(map(self._control, self._plan.controls))
+        facts = self._installations()
+        usable = [each for each in subjects if not facts[each.resource.id].missing]
+        for each in subjects:
+            known, outcome = facts[each.resource.id], self._preflight(each)
+            late = [f"its preflight was left out: {_OUT_OF_TIME.reason}"] if outcome is _OUT_OF_TIME else []
+            facts[each.resource.id] = replace(known, preflight=outcome, unchecked=(*known.unchecked, *late))
+        for each in usable:
+            facts[each.resource.id] = replace(facts[each.resource.id], validation=self._validation(each))
+        for each in usable:
+            facts[each.resource.id] = self._with_places(each, facts[each.resource.id])
+        report = self._with_trees(Report(facts, controls, mounts=self._file_systems.with_data()))
+        return replace(report, processor_ms=_processor_ms())
+
+    def _installations(self) -> dict[str, Facts]:
+        """Return whether each subject's agent or unit is there, and whether the system starts it."""
+        names = {each.resource.id: name for each in self._plan.subjects if (name := _unit_of(each))}
+        failure = ""
+        try:
+            units = read_units(self._root, sorted(set(names.values())), self._environment)
+            self._units = {resource: units[name] for resource, name in names.items()}
+        except SystemdError as error:
+            failure = str(error)
+        return {
+            each.resource.id: Facts(unchecked=(failure,))
+            if failure and each.resource.id in names
+            else self._installation(each)
+            for each in self._plan.subjects
+        }
+
+    def _installation(self, subject: Subject) -> Facts:
+        agent, unit = _agent_of(subject), self._units.get(subject.resource.id)
+        if unit is not None and unit.load_state != "not-found":
+            state = "" if unit.load_state == "loaded" else unit.load_state
+            return Facts(unit_state=state, command_to_disable="" if state else self._agents.command_to_disable(agent))
+        if (path := self._agents.path(agent)) is None:
+            kind = "unit" if agent.agent_class == "systemd" else "agent"
+            return Facts(missing=f"the {kind} {agent.type if kind == 'unit' else agent} is not installed")
+        if not os.access(path, os.X_OK):
+            return Facts(missing=f"the agent {path} is not executable")
+        return Facts(command_to_disable=self._agents.command_to_disable(agent))
+
+    def _preflight(self, subject: Subject, isolation: Isolation | None = None) -> Outcome | None:
+        if not subject.preflight.command:
+            return None
+        if time.monotonic() > self._deadline:
+            return _OUT_OF_TIME
+        return self._programs.preflight(subject, self._secrets(subject), isolation)
+
+    def _validation(self, subject: Subject, *, is_offline: bool = False) -> Outcome | None:
+        """Call validate-all, once for all resources with the same agent and parameters, while the budget lasts."""
+        agent = _agent_of(subject)
+        if not subject.validation_timeout_ms or (path := self._agents.path(agent)) is None:
+            return None
+        owner = subject.resource.id if secrets.MAGIC in subject.parameters.values() else ""
+        key = (agent, owner, *sorted(subject.parameters.items()), subject.mounts, subject.supplied, is_offline)
+        if key not in self._validations:
+            budget_ms = self._plan.budget_ms
+            if budget_ms is not None and self._validation_ms >= budget_ms and not subject.is_urgent:
+                return Outcome("postponed")
+            if time.monotonic() > self._deadline:
+                return _OUT_OF_TIME
+            declared, before_ms = self._secret_names(subject), _processor_ms()
+            self._validations[key] = self._programs.validate(subject, path, declared, is_offline=is_offline)
+            self._validation_ms += _processor_ms() - before_ms
+        return self._validations[key]
+
+    def _control(self, control: Control) -> Outcome:
+        if control.program == "preflight":
+            outcome = self._preflight(control.subject, Isolation(False, control.subject.mounts, control.is_offline))
+        else:
+            outcome = self._validation(control.subject, is_offline=control.is_offline)
+        return outcome or Outcome("skipped", "the agent is not installed")
+
+    def _with_places(self, subject: Subject, facts: Facts) -> Facts:
+        metadata, unit = self._metadata_of(subject), self._units.get(subject.resource.id)
+        defaults = {each.name: each.default for each in (metadata or Metadata()).parameters if not each.deprecated}
+        paths = dict(named_paths(defaults | subject.parameters))
+        needs = unit.needs if unit else {}
+        hidden = self._secrets(subject) if paths or needs else ()
+        starts = (self._starts.get(name) for name in (subject.resource.id, *subject.creators))
+        started_ms = min(filter(None, starts), default=None)
+        places, unit_places = (
+            {key: self._places.examine(path, subject.mounts, started_ms, hidden) for key, path in each.items()}
+            for each in (paths, needs)
+        )
+        return replace(facts, places=places, unit_places=unit_places)
+
+    def _with_trees(self, report: Report) -> Report:
+        subjects = [each for each in self._plan.subjects if each.preflight.same]
+        wanted = list(dict.fromkeys((path, each.mounts) for each in subjects for path in each.preflight.same))
+        if not wanted:
+            return report
+        facts = dict(report.facts)
+        for each in subjects:
+            indexes = {path: wanted.index((path, each.mounts)) for path in each.preflight.same}
+            facts[each.resource.id] = replace(facts[each.resource.id], trees=indexes)
+        try:
+            key = trees.digest_key(self._root, self._plan.salt)
+        except (OSError, AuthKeysError):
+            return replace(report, facts=facts, trees=(Tree(failure="the cluster's key cannot be read"),) * len(wanted))
+        found = tuple(trees.read_tree(self._file_systems, path, mounts, key) for path, mounts in wanted)
+        return replace(report, facts=facts, trees=found, key_id=trees.key_id(key))
+
+    def _metadata_of(self, subject: Subject) -> Metadata | None:
+        """Return the metadata of an OCF agent, or None if it has none that can be read."""
+        agent = _agent_of(subject)
+        if agent not in self._metadata:
+            try:
+                xml = self._agents.metadata_xml(agent) if agent.agent_class == "ocf" else ""
+                self._metadata[agent] = read_metadata(xml.encode()) if agent.agent_class == "ocf" else Metadata()
+            except AgentError:  # `ha config check` reports it
+                self._metadata[agent] = None
+        return self._metadata[agent]
+
+    def _secret_names(self, subject: Subject) -> frozenset[str]:
+        """Return the parameters that the agent declares secret. Without its metadata, those are all."""
+        metadata = self._metadata_of(subject)
+        return frozenset(subject.parameters) if metadata is None else metadata.secret_parameters
+
+    def _secrets(self, subject: Subject) -> set[str]:
+        found = secrets_in(subject.parameters.items(), self._secret_names(subject))
+        try:
+            filled = secrets.substitute(self._root, subject.resource.id, subject.parameters)
+        except secrets.SecretError:  # the validation reports it
+            return found
+        return {*found, *secrets.stored_values(subject.parameters, filled)}
+
+
+def _agent_of(subject: Subject) -> Agent:
+    return Agent(subject.resource.agent_class, subject.resource.provider, subject.resource.agent_type)
+
+
+def _unit_of(subject: Subject) -> str:
+    """Return the name of the unit that the subject may be, or "". A template is not a unit."""
+    try:
+        name = unit_name(subject.resource.agent_type) if subject.resource.agent_class in ("systemd", "service") else ""
+    except ValueError:
+        return ""
+    return "" if "@." in name else name
+
+
+def _processor_ms() -> int:
+    """Return the processor time of this process and of its children that have ended."""
+    return int(sum(os.times()[:4]) * 1000)

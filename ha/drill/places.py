@@ -1,0 +1,115 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Finds the files, devices and programs that a resource's parameters name, and examines them."""
+
+from __future__ import annotations
+
+import ctypes
+import os
+import re
+import shutil
+import stat
+import struct
+import subprocess
+from collections.abc import Collection, Iterator, Mapping
+
+from msgspec.structs import replace
+
+from ha.drill.model import PROGRAM_NAME, Place, is_below
+from ha.drill.patience import FileSystems, Silent, printable
+from ha.masking import STORED, mask
+
+MAX_PATHS_IN_VALUE = 16
+_PATH = re.compile(r"""(?:^|[\s,;="'])(/[^\s,;"'/][^\s,;"']*)""")
+_TAG = re.compile(r"""(?:(UUID|LABEL|PARTUUID|PARTLABEL)=|-(U|L|-uuid|-label)[\s=]*)["']?([^"']+)["']?""")
+_TAGS_OF_OPTIONS = {"U": "UUID", "-uuid": "UUID", "L": "LABEL", "-label": "LABEL"}
+_AT_FDCWD, _STATX_BTIME, _STATX_BYTES, _BTIME_OFFSET = -100, 0x800, 256, 80
+
+
+def named_paths(parameters: Mapping[str, str]) -> Iterator[tuple[str, str]]:
+    """Yield the key and the text of everything in these values that may be a path, a device's tag or a program."""
+    for name, value in parameters.items():
+        if value == STORED:
+            continue
+        if (tag := _TAG.fullmatch(value)) and "dev" in name.lower():
+            yield name, f"{tag[1] or _TAGS_OF_OPTIONS[tag[2]]}={tag[3]}"
+        elif PROGRAM_NAME.search(name) and (program := re.match(r"[A-Za-z][\w.+-]*(?=\s|$)", value)):
+            yield name, program[0]
+        paths = _PATH.findall(value)[:MAX_PATHS_IN_VALUE]
+        if paths and value.startswith(paths[0]):
+            yield name, paths.pop(0)
+            if " " in value and not paths:
+                paths.append(value)  # one path with spaces, or a program with arguments
+        yield from ((f"{name} {number}", path) for number, path in enumerate(paths, 1))
+
+
+class Places:
+    """Examines each path once."""
+
+    def __init__(self, file_systems: FileSystems, search_path: str) -> None:
+        self._file_systems, self._search_path = file_systems, search_path
+        self._known: dict[tuple[str, tuple[str, ...]], tuple[Place, int]] = {}
+
+    def examine(self, path: str, mounts: tuple[str, ...], started_ms: int | None, secrets: Collection[str]) -> Place:
+        """Return the state of a result of `named_paths`. `started_ms` is the Unix time from which it `is_new`."""
+        if (path, mounts) not in self._known:
+            try:
+                self._known[path, mounts] = self._file_systems.read(path, lambda: self._look(path, mounts))
+            except Silent:
+                self._known[path, mounts] = Place(path, "supplied" if is_below(path, mounts) else "silent"), 0
+        place, born_ms = self._known[path, mounts]
+        is_new = started_ms is not None and born_ms >= started_ms
+        return replace(place, path=mask(path, secrets), real=mask(place.real, secrets), is_new=is_new)
+
+    def _look(self, path: str, mounts: tuple[str, ...]) -> tuple[Place, int]:
+        if is_below(path, mounts):
+            return Place(path, "supplied"), 0
+        if (found := self._resolve(path)) is None:
+            return Place(path, "missing", kind="device" if "=" in path else "program"), 0
+        real = os.path.realpath(found)
+        if is_below(real, map(real_mount, mounts)):
+            return Place(path, "supplied"), 0
+        try:
+            mode = os.stat(real).st_mode
+        except (FileNotFoundError, NotADirectoryError):
+            return Place(path, "missing", printable(real)), 0
+        except PermissionError:  # NFS squashes root, and the service's own user may have access
+            mode = stat.S_IFREG
+        except OSError:
+            return Place(path, "silent" if len(path) < 256 else "missing"), 0
+        place = Place(path, "present", printable(real), self._file_systems.mount_of(real))
+        if stat.S_ISREG(mode):
+            place = replace(place, kind="program" if mode & 0o111 else "file")
+        elif stat.S_ISBLK(mode) or stat.S_ISCHR(mode):
+            place = replace(place, kind="device")
+        else:
+            place = replace(place, kind="folder" if stat.S_ISDIR(mode) else "channel")
+        return place, _born_ms(real)
+
+    def _resolve(self, path: str) -> str | None:
+        if path.startswith("/"):
+            return path
+        tag, equals, value = path.partition("=")
+        if not equals:
+            return shutil.which(path, path=self._search_path)
+        if os.path.exists(link := f"/dev/disk/by-{tag.lower()}/{value}"):
+            return link
+        # udev has no link for a file system that another node has created since this one read the disk.
+        findfs = shutil.which("findfs", path=self._search_path)
+        done = findfs and subprocess.run([findfs, path], capture_output=True, text=True, check=False)
+        return done.stdout.strip() if done and done.returncode == 0 else None
+
+
+def real_mount(point: str) -> str:
+    """Return a mount point without the symbolic links that lead to it. It does not touch what is mounted there."""
+    parent, name = os.path.split(point)
+    return os.path.join(os.path.realpath(parent), name)
+
+
+def _born_ms(path: str) -> int:
+    """Return when a file was created, or 0 if that is not known. Source: statx(2)."""
+    statx = getattr(ctypes.CDLL(None), "statx", None)
+    buffer = ctypes.create_string_buffer(_STATX_BYTES)
+    if statx is None or statx(_AT_FDCWD, os.fsencode(path), 0, _STATX_BTIME, buffer) != 0:
+        return 0
+    seconds, nanoseconds = struct.unpack_from("qI", buffer, _BTIME_OFFSET)
+    return int(seconds * 1000 + nanoseconds // 1_000_000) if struct.unpack_from("I", buffer)[0] & _STATX_BTIME else 0

@@ -1,0 +1,88 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Calls an agent's validate-all and a resource's preflight command, and reduces their output to an Outcome."""
+
+from __future__ import annotations
+
+import re
+import zlib
+from collections.abc import Collection, Mapping
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from ha.drill.model import Outcome, Subject
+from ha.drill.sandbox import SCRATCH, Isolation, SandboxError, call_isolated
+from ha.lrm.io.results import agent_result
+from ha.lrm.model import codes
+from ha.lrm.model.classes import CallError, Surroundings, call, clean, guess_error
+from ha.masking import mask
+from ha.root import Root
+from ha.runner import process, secrets
+from ha.runner.check_commands import CommandError, find_command
+from ha.runner.model import End, Job
+from ha.runner.output import masked, secrets_of
+
+MAX_REASON_LENGTH = 240
+_LACKS_COMMAND = re.compile(r"couldn't find command|: (command )?not found$|binary not found", re.MULTILINE)
+"""As the shell and ocf-binaries of resource-agents report it."""
+
+
+class Programs:
+    def __init__(self, root: Root, environment: Mapping[str, str]) -> None:
+        self._root, self._environment = root, environment
+
+    def validate(self, subject: Subject, agent: Path, declared: Collection[str], *, is_offline: bool) -> Outcome:
+        """Call validate-all, sealed and without the subject's mounts. `declared` has the secret parameters."""
+        meta = {"timeout": str(subject.validation_timeout_ms), "interval": "0", "name": "validate-all", **subject.meta}
+        around = Surroundings({**self._environment, "TMPDIR": SCRATCH, "HA_LOGFACILITY": ""})
+        try:
+            parameters = secrets.substitute(self._root, subject.resource.id, subject.parameters)
+            how = call(subject.resource, "validate-all", parameters, meta, around)
+            job = Job(
+                id="validate-all", argv=(str(agent), *how.arguments), environment=dict(how.environment),
+                secrets=secrets.stored_values(subject.parameters, parameters), timeout_ms=subject.validation_timeout_ms,
+            )  # fmt: skip
+            end = call_isolated(self._root, job, Isolation(True, subject.mounts, is_offline))
+        except (secrets.SecretError, CallError) as error:
+            return Outcome("unusable", str(error))
+        except SandboxError as error:
+            return Outcome("skipped", f"validate-all was left out, because it cannot be isolated: {error}")
+        hidden = secrets_of(job, declared)
+        result = agent_result("ocf", "validate-all", end, hidden)
+        if end.fate == "exited" and result.rc in (codes.SUCCESS, codes.ERR_UNIMPLEMENTED):
+            return Outcome("passed")
+        return self._failure(subject, job, end, hidden, result.exit_reason)
+
+    def preflight(self, subject: Subject, hidden: Collection[str], isolation: Isolation | None = None) -> Outcome:
+        """Run the preflight command as the command of a check is run, or else isolated. `hidden` has the secrets."""
+        environment = {name: value for name, value in self._environment.items() if not name.lower().endswith("_proxy")}
+        try:
+            job = Job(
+                id="preflight", argv=(str(find_command(self._root, subject.preflight.command)),),
+                environment={**environment, "OCF_RESOURCE_INSTANCE": subject.resource.id},
+                timeout_ms=subject.preflight.timeout_ms,
+            )  # fmt: skip
+            end = process.call(job) if isolation is None else call_isolated(self._root, job, isolation)
+        except CommandError as error:
+            return Outcome("unusable", str(error))
+        except SandboxError as error:
+            return Outcome("skipped", str(error))
+        if (end.fate, end.code) == ("exited", 0):
+            return Outcome("passed")
+        reason = "" if end.fate != "not started" else f"cannot execute {job.argv[0]}"
+        return self._failure(subject, job, end, {*hidden, *secrets_of(job)}, reason)
+
+    def _failure(self, subject: Subject, job: Job, end: End, hidden: Collection[str], reason: str) -> Outcome:
+        if end.fate == "timeout":
+            return Outcome("timeout", f"no answer within {job.timeout_ms / 1000:g} s")
+        shown = masked(end, hidden)
+        output = (shown.stdout + b"\n" + shown.stderr).decode(errors="replace")
+        reason = reason or guess_error(output) or f"{'exit code' if end.fate == 'exited' else 'signal'} {end.code}"
+        general = re.sub(r"[\d\s]+", " ", re.sub(rf"\b{re.escape(self._root.node_name())}\b", "", output))
+        is_named = (re.search(rf"(?<![\w./]){re.escape(each)}(?![\w-]|\.\w)", output) for each in subject.supplied)
+        failure = Outcome(
+            "failed", clean(mask(reason), MAX_REASON_LENGTH), end.code, zlib.crc32(general.encode()) & 0xFFFF,
+            names_supplied=any(is_named), wanted_to_write="Read-only file system" in output,
+            lacks_command=bool(_LACKS_COMMAND.search(output)),
+        )  # fmt: skip
+        return replace(failure, fate="unusable") if end.fate == "not started" else failure

@@ -1,0 +1,97 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Makes the digests by which `preflight.same` is compared.
+
+Problem. From a plain digest of a short file, such as a password, its content can be guessed.
+
+Rule. Each digest is an HMAC under the cluster's own key and a salt that is new in every drill. The key never leaves a
+node, so neither the caller nor someone who reads the cluster's network can test a guess.
+"""
+
+from __future__ import annotations
+
+import hmac
+import os
+import stat
+from collections.abc import Iterator
+
+from ha.drill.model import Tree, is_below
+from ha.drill.patience import FileSystems, Silent, printable
+from ha.drill.places import real_mount
+from ha.heartbeat.io.config import load_authkeys
+from ha.root import Root, layer_in_use
+
+MAX_FILES = 5_000
+MAX_BYTES = 64 * 1024 * 1024
+_READ_BYTES = 1024 * 1024
+_DIGEST_LENGTH = 16
+
+
+class _TooLarge(Exception):
+    pass
+
+
+def digest_key(root: Root, salt: str) -> bytes:
+    """Return the key of this drill's digests. In a cluster without a key of its own, that depends only on the salt.
+
+    Raises OSError and AuthKeysError.
+    """
+    if layer_in_use(root) == "corosync":
+        secret = root.corosync_authkey.read_bytes() if root.corosync_authkey.exists() else b""
+    else:
+        secret = load_authkeys(root).signing_key().secret
+    return hmac.digest(secret, b"resource drill " + salt.encode(), "sha256")
+
+
+def key_id(key: bytes) -> str:
+    return hmac.new(key, b"id", "sha256").hexdigest()[:_DIGEST_LENGTH]
+
+
+def read_tree(file_systems: FileSystems, top: str, mounts: tuple[str, ...], key: bytes) -> Tree:
+    """Return the digests of a file or of all in a folder, without what is below these mount points."""
+    try:
+        return Tree(file_systems.read(top, lambda: dict(_Walk(mounts, key).digests(top, is_top=True))))
+    except Silent:
+        return Tree(failure="its file system does not answer")
+    except _TooLarge:
+        return Tree(failure=f"it has more than {MAX_FILES} files or {MAX_BYTES >> 20} MiB")
+    except OSError as error:
+        return Tree(failure=f"{printable(error.filename or top)}: {error.strerror}")
+
+
+class _Walk:
+    """A link to a file counts as that file, and any other link as its text. Of the modes, only x counts."""
+
+    def __init__(self, mounts: tuple[str, ...], key: bytes) -> None:
+        self._mounts, self._key = (*mounts, *map(real_mount, mounts)), key
+        self._files = self._bytes = 0
+
+    def digests(self, path: str, *, is_top: bool = False) -> Iterator[tuple[str, str]]:
+        self._files += 1
+        if self._files > MAX_FILES:
+            raise _TooLarge
+        if is_below(path, self._mounts) or is_below(os.path.realpath(path), self._mounts):
+            yield printable(path), "supplied"
+        elif os.path.isfile(path):
+            yield printable(path), self._of_file(path)
+        elif os.path.islink(path) and not (is_top and os.path.isdir(path)):
+            yield printable(path), self._keyed(b"link " + os.fsencode(os.readlink(path))).hexdigest()[:_DIGEST_LENGTH]
+        elif os.path.isdir(path):
+            yield printable(path), "folder"
+            for name in sorted(os.listdir(path)):
+                yield from self.digests(os.path.join(path, name))
+        elif os.path.exists(path):
+            yield printable(path), "special"
+
+    def _of_file(self, path: str) -> str:
+        with open(path, "rb", opener=lambda name, flags: os.open(name, flags | os.O_NONBLOCK)) as file:
+            is_program = os.fstat(file.fileno()).st_mode & stat.S_IXUSR
+            digest = self._keyed(os.fsencode(path) + (b"\0program " if is_program else b"\0file "))
+            while data := file.read(_READ_BYTES):
+                self._bytes += len(data)
+                if self._bytes > MAX_BYTES:
+                    raise _TooLarge
+                digest.update(data)
+        return digest.hexdigest()[:_DIGEST_LENGTH]
+
+    def _keyed(self, start: bytes) -> hmac.HMAC:
+        return hmac.new(self._key, start, "sha256")
