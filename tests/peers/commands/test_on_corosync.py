@@ -16,6 +16,8 @@ from pathlib import Path
 import pytest
 from lxml import etree
 
+from ha.client.check.shared_result import ATTRIBUTE, NodeCheck
+from ha.client.source.shared_records import decode
 from tests.bench.corosync_stack import OursOnCorosync
 from tests.bench.lab_stack import COMMANDS
 from tests.lab.hosts import Lab
@@ -85,6 +87,15 @@ def test_status_and_check_of_a_healthy_cluster(n1):
     found = document(n1, "ha config check")
     assert found["errors"] == 0 and [each for each in found["problems"] if "one network only" in each["text"]]
     assert "web" in out(n1, "ha explain web")
+
+
+def test_every_node_checks_itself_in_the_background(n1):
+    def records():
+        shown = n1.run(["attrd_updater", "--query", "--all", "--name", ATTRIBUTE], check=False).stdout
+        values = re.findall(r'value="([^"]+)"', shown)
+        return len(values) == 3 and [decode(each, NodeCheck) for each in values]
+
+    assert [each.findings for each in wait_for(records, "all nodes have shared their check", 120)] == [()] * 3
 
 
 def test_pacemakers_tools_show_corosyncs_ids(n1):
