@@ -37,6 +37,7 @@ PRODUCERS = (
         first_delay_ms=10_000, busy_timeout_ms=60_000,
     ),
     Producer("rehearsal", "ha.client.forecast.background", is_for_dc=True),
+    Producer("drill", "ha.client.drill.background", is_for_dc=True),
 )  # fmt: skip
 
 
