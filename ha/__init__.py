@@ -63,7 +63,7 @@ and ha.cli.server imports toolsd's daemon.
     toolsd > cli > mgmtd > playground > admin | sim > client > drill > config > crm
         > pe | te | lrm | stonith | attrd | remote | haresources > cib > corosync, node_config > ccm > heartbeat | logd
         > shell > rmd > apphbd > runner > ipc > whole_file > sbd > environment > directives > root > recording
-        > machine > escaping | log_events | masking | reachability | saved_text | system_calls > errors
+        > machine > escaping | log_events | masking | reachability | saved_text | system_calls | tls_client > errors
 """
 
 __version__ = "0.4.0"

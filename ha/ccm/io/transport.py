@@ -14,6 +14,7 @@ from msgspec import Struct
 from ha.ccm.io.credentials import read_protected
 from ha.ccm.io.register import Ready, at_once
 from ha.ccm.model.register import GRANT_LIMIT_BYTES
+from ha.tls_client import verifying_context
 
 MAX_RESPONSE_BYTES = 2 * GRANT_LIMIT_BYTES
 """Room for the largest grant in base64."""
@@ -76,11 +77,9 @@ def _modification_times(tls: Tls) -> tuple[int, ...]:
 def _load_context(tls: Tls, modification_times: tuple[int, ...]) -> ssl.SSLContext:
     """Load the certificates. The times are part of the cache's key, so that renewed files take effect."""
     try:
-        context = ssl.create_default_context(cafile=tls.ca or None)
+        context = verifying_context(tls.ca)
     except OSError as error:
         raise OSError(f"cannot load the CA file {tls.ca}: {error.strerror}") from error
-    # From Python 3.13 this flag is on. It rejects the CA of a plain `openssl req -x509`, which etcd accepts.
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     if tls.cert:
         read_protected(tls.cert_key or tls.cert)
         try:
