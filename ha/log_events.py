@@ -174,12 +174,14 @@ class RecoveryNodesLost(RecoveryPhase, frozen=True):
     nodes: tuple[str, ...]
 
 
-class RecoveryResourceFailed(RecoveryPhase, frozen=True):
+class RecoveryResourceFailed(RecoveryPhase, frozen=True, omit_defaults=True):
     resource: str
     operation: str
     node: str
     silent_ms: int | None = None
     """For a monitor, the time since the resource's last sign of life. For another operation, its run time."""
+    on_trial: bool = False
+    """The operation belongs to `ha resource try`."""
 
 
 class RecoveryView(RecoveryPhase, frozen=True):

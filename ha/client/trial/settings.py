@@ -24,13 +24,13 @@ from msgspec import Struct
 from ha.client.editing import fence_guard
 from ha.client.editing.operations import Operations, interval_of, remove, role_of
 from ha.client.editing.values import META, TRIAL_ID_PREFIX
-from ha.pe.model.operation_rules import TRIAL, is_enabled
+from ha.pe.model.operation_rules import TRIAL, TRIAL_END, is_enabled
 
 LEASE_S = 30
 Phase = Literal["locked", "running", "stopping", "left"]
 """A trial is "left" if it has ended, but its settings are still needed because the resource has failed."""
 
-_LOCK = re.compile(rf"({TRIAL_ID_PREFIX}[0-9a-f]+) node=(\S+) pid=([0-9]{{1,9}}) until=([0-9]{{1,12}})")
+_LOCK = re.compile(rf"({TRIAL_ID_PREFIX}[0-9a-f]+) node=(\S+) pid=([0-9]{{1,9}}) {TRIAL_END.pattern}")
 _OWN_GUARD = "-claim-and-guard"
 """Ends the id of a lock whose primitive had no fence guard before the trial."""
 

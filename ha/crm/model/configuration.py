@@ -25,6 +25,7 @@ from ha.crm.model.priorities import priorities
 from ha.crm.model.ties import ties
 from ha.pe.model.blocking import Blocking, read_blocking
 from ha.pe.model.commitments import POLICIES, StopCommitment, strictest_policy
+from ha.pe.model.operation_rules import TRIAL, TRIAL_END
 from ha.pe.model.relevant_attributes import attributes_named
 from ha.stonith.model.configuration import parse_configuration
 from ha.stonith.model.sbd import sbd_devices
@@ -58,6 +59,8 @@ class Configuration(Struct, frozen=True):
     """The meta attribute `priority` of each primitive that has one."""
     notified: frozenset[str] = frozenset()
     """The cloned primitives that may have notify=true."""
+    trials: Mapping[str, int] = {}
+    """The primitives that `ha resource try` has locked, each with the Unix time at which its trial is abandoned."""
     left_running: frozenset[str] = frozenset()
     """The primitives that a node without quorum does not stop, because they are unmanaged or connected to such a one.
     """
@@ -133,6 +136,9 @@ class Configuration(Struct, frozen=True):
         """Return True if the primitive is configured, or is implied by a bundle, whose id is then its prefix."""
         return primitive_id in self.tied or any(primitive_id.startswith(f"{bundle}-") for bundle in self.bundles)
 
+    def is_on_trial(self, resource_id: str, now_s: int) -> bool:
+        return self.trials.get(resource_id.partition(":")[0], 0) >= now_s
+
     @property
     def keeps_removed(self) -> bool:
         """True if a resource that is deleted from the configuration keeps running."""
@@ -193,6 +199,7 @@ class _Structure(NamedTuple):
     sbd_devices: frozenset[str]
     requires: frozenset[str]
     notified: frozenset[str]
+    trials: Mapping[str, int]
 
 
 def _structure_of(configuration: etree._Element) -> _Structure:
@@ -220,7 +227,17 @@ def _structure(sections: bytes, cut_off: int) -> _Structure:
         frozenset(device.id for device in sbd_devices(parse_configuration(text))) if b"sbd" in text else frozenset(),
         _requires(configuration) if b"requires" in text else frozenset(),
         _notified(configuration) if b"notify" in text else frozenset(),
+        _trials(configuration) if TRIAL.encode() in text else {},
     )
+
+
+def _trials(configuration: etree._Element) -> dict[str, int]:
+    return {
+        primitive.get("id", ""): int(lock["until_s"])
+        for primitive in configuration.iter("primitive")
+        for pair in primitive.iterfind(f"meta_attributes/nvpair[@name='{TRIAL}']")
+        if (lock := TRIAL_END.search(pair.get("value", "")))
+    }
 
 
 def _notified(configuration: etree._Element) -> frozenset[str]:
@@ -264,6 +281,7 @@ def read_configuration(configuration: etree._Element, now_s: int | None = None) 
             *(attributes_named(section) for section in configuration if section.tag in ("crm_config", "nodes"))
         ),
         notified=structure.notified,
+        trials=structure.trials,
         left_running=structure.left_running,
         tied=structure.tied,
         blocking=structure.blocking.operations,

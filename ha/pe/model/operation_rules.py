@@ -6,6 +6,7 @@ These functions take XML and no cluster, so that a scheduler run and `blocking` 
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Sequence
 
 from ha.cib.language.element import Element, attribute_values
@@ -23,6 +24,8 @@ DEFAULT_ON_FAIL = "default"
 """The value of on-fail-when-enabled that stands for an <op> element without on-fail."""
 TRIAL = "trial"
 """The meta attribute of a resource on trial. It names the process of `ha resource try`."""
+TRIAL_END = re.compile(r"until=(?P<until_s>[0-9]{1,12})$")
+"""The end of that attribute's value: the Unix time at which the trial counts as abandoned."""
 
 _STOP_ON_FAIL_REFUSED = ("standby", "demote", "stop")
 _PROMOTED_NAMES = ("promoted", "master")

@@ -24,6 +24,7 @@ from ha.crm.model.alerts import (
     resource_event,
 )
 from ha.crm.model.change import AttributeChange, impact_of
+from ha.crm.model.configuration import Configuration, read_configuration
 from ha.lrm.model.alerts import SHIPPED_PATHS
 from ha.lrm.msg import ExecutionStatus, OperationResult, Resource, RunAlert
 from ha.machine import Arm, Connected, Effect, Fired, Local, Lost, Note, Received, Remote, Send
@@ -408,7 +409,15 @@ def test_many_failures_cause_one_review_by_a_shipped_agent() -> None:
     assert review.environment["CRM_alert_kind"] == "review"
     for _ in range(300):
         machine.member.alerts.on_operation_result(result("start", 1))
-        machine.member.timeline.on_failure("n1", result("start", 1))
+        machine.member.timeline.on_failure("n1", result("start", 1), Configuration())
         machine.dc.alert_reviews.finish_step()
     effects = machine.member.context.take()
     assert (called(effects), [each.timer for each in effects if isinstance(each, Arm)]) == ([], ["reviews"])
+
+
+@pytest.mark.parametrize(("until_s", "on_trial"), [(1_030, True), (999, False), (0, False)])
+def test_a_resource_is_on_trial_until_its_lock_is_abandoned(until_s: int, on_trial: bool) -> None:
+    lock = f'<nvpair id="p" name="trial" value="trial-1f node=n1 pid=7 until={until_s}"/>'
+    web = f'<primitive id="web" class="lsb" type="web"><meta_attributes id="m">{lock}</meta_attributes></primitive>'
+    configuration = read_configuration(etree.fromstring(f"<configuration><resources>{web}</resources></configuration>"))
+    assert (configuration.is_on_trial("web:0", 1_000), configuration.is_on_trial("db", 1_000)) == (on_trial, False)

@@ -82,7 +82,7 @@ class Results:
             self._remote_nodes.on_new_result(node, result)
             self._restarts.on_result(node, result, self._context.now, self._configuration.current.recheck_interval_ms)
         if is_new and has_failed:
-            self._timeline.on_failure(node, result)
+            self._timeline.on_failure(node, result, self._configuration.current)
             self._fail_counts.count(node, result, is_first_run=was_expected)
         is_rejected = (result.status, result.call_id) == ("cancelled", 0)  # its transition fails, and the DC backs off
         if has_failed and (is_new or (was_expected and not result.node)):

@@ -66,14 +66,15 @@ class Timeline:
         at_ms = self._context.unix_ms() if self._doubt_ms is None else self._doubt_ms
         self._add("loss-seen", detail, log_events.RecoveryNodesLost(at_ms, tuple(lost)))
 
-    def on_failure(self, node: str, result: OperationResult) -> None:
+    def on_failure(self, node: str, result: OperationResult, configuration: Configuration) -> None:
         if not counts_as_failure(result):
             return
         self._begin()
         name = result.resource.id
         self._affect(name, promoted=result.operation == "promote")
         silent_ms = result.silent_ms if result.interval_ms else result.exec_ms
-        event = log_events.RecoveryResourceFailed(self._context.unix_ms(), name, result.operation, node, silent_ms)
+        now_ms, on_trial = self._context.unix_ms(), configuration.is_on_trial(name, self._context.unix_s())
+        event = log_events.RecoveryResourceFailed(now_ms, name, result.operation, node, silent_ms, on_trial)
         self._add(
             "loss-seen", f"{result.operation} of {name} failed on {node} (rc {result.rc}, {result.status})", event
         )
