@@ -35,6 +35,7 @@ from ha.client.secrets.declared import declared_secrets
 from ha.client.secrets.masked_cib import merge_remote
 from ha.client.source.xml_input import read_stream
 from ha.config.agents import installed_catalog
+from ha.config.alert_addresses import address_fault
 from ha.config.form.absent_nodes import skip_absent_nodes
 from ha.config.form.export import EXPORTED_SECTIONS
 from ha.config.form.merging import Merged, merge
@@ -42,6 +43,7 @@ from ha.config.form.reading import Form, read_form
 from ha.config.validation import Finding, validate
 from ha.config.validation.earlier_releases import as_in_a_file
 from ha.ipc.client import listens
+from ha.lrm.model.alerts import STORED_WEBHOOK
 from ha.masking import MASK
 from ha.pe.io.collector import paused_collector
 from ha.root import Root
@@ -153,10 +155,17 @@ def _with_secrets(merged: Merged, warnings: tuple[str, ...]) -> Compiled:
         file = os.path.abspath(os.path.expanduser(secret.file)) if secret.file else ""
         sources.append(SecretSource(secret.resource, secret.parameter, file, secret.env or ""))
         try:
-            value_of(sources[-1])
+            value = value_of(sources[-1])
         except ClientError as error:
             raise ClientError(error.code, f"{secret.place}: {error}") from error
+        is_webhook = secret.parameter == STORED_WEBHOOK and secret.resource in _alert_names(merged.configuration)
+        if is_webhook and (fault := address_fault("webhook", value)):
+            raise ClientError(Exit.DATA_ERROR, f"{secret.place}: {fault}")
     return Compiled(merged.configuration, tuple(sources), warnings)
+
+
+def _alert_names(configuration: Element) -> set[str | None]:
+    return {each.get("id") for each in configuration.iterfind("alerts/alert")}
 
 
 def read_initial(root: Root, path: Path, nodes: Sequence[str]) -> Initial:
@@ -221,7 +230,11 @@ def apply(root: Root, plan: Plan, *, timeout_s: float = changes.DEFAULT_TIMEOUT_
 
 def store_secrets(root: Root, sources: Sequence[SecretSource], cib: Element | None) -> tuple[str, ...]:
     """Store secrets on this node and on the nodes that are online in `cib`. Return warnings about the other nodes."""
-    entries = [(each.resource, each.parameter, value_of(each)) for each in sources]
+    return store_values(root, [(each.resource, each.parameter, value_of(each)) for each in sources], cib)
+
+
+def store_values(root: Root, entries: Sequence[stored_secrets.Entry], cib: Element | None) -> tuple[str, ...]:
+    """Like `store_secrets`, for values that the caller has."""
     stored_secrets.store(root, entries)
     if cib is None or not entries:
         return ()
@@ -274,8 +287,13 @@ def _secret_difference(root: Root, source: SecretSource) -> Difference:
 
 def _missing_secrets(root: Root, compiled: Compiled) -> Iterator[str]:
     given = {(each.resource, each.parameter) for each in compiled.secrets}
-    for pair in compiled.configuration.iterfind(f"resources//primitive/instance_attributes/nvpair[@value='{MAGIC}']"):
-        resource, name = next(pair.iterancestors("primitive")).get("id", ""), pair.get("name", "")
+    paths = (
+        "resources//primitive/instance_attributes/nvpair",
+        "alerts//instance_attributes/nvpair",
+        "alerts//recipient",
+    )
+    for pair in (each for path in paths for each in compiled.configuration.iterfind(f"{path}[@value='{MAGIC}']")):
+        resource, name = next(pair.iterancestors("primitive", "alert")).get("id", ""), pair.get("name", STORED_WEBHOOK)
         if (resource, name) not in given and stored_secrets.stored_value(root, resource, name) is None:
             yield f"cannot read the secret {name} of {resource} on this node; run: cibsecret set {resource} {name}"
 

@@ -7,7 +7,7 @@ import re
 from typing import NamedTuple
 from urllib.parse import SplitResult, urlsplit
 
-from ha.masking import MASK, RECIPIENT, mask_value
+from ha.masking import MASK, RECIPIENT, STORED, mask_value
 
 _MAILBOX = r"\w[\w.!#$%&'*+=?^`{}~-]*(?:@[\w-]+(?:\.[\w-]+)*)?"
 """sendmail would take a leading `-` for an option, `|` for a command, and `/` for a file."""
@@ -50,10 +50,10 @@ def webhook_url(text: str) -> SplitResult:
 def address_fault(agent: str, text: str) -> str:
     """Return what is wrong with a recipient of the agent `mail` or `webhook`, or "".
 
-    A masked address passes, because the plans of remote users are made with masks.
+    A masked address passes, because the plans of remote users are made with masks. So does a stored webhook.
     """
     try:
-        if MASK not in text:
+        if MASK not in text and (agent, text) != ("webhook", STORED):
             (mailbox if agent == "mail" else webhook_url)(text)
     except AddressError as error:
         return str(error)

@@ -17,6 +17,7 @@ from ha.errors import with_remedy
 from ha.heartbeat.msg import MediumLine, NodeLine
 from ha.ipc.disks import DiskFault
 from ha.lrm.msg import (
+    AlertOutcome,
     CancelOperation,
     CheckOutcome,
     CheckTrial,
@@ -86,6 +87,7 @@ class NodeReport(msgspec.Struct, frozen=True, kw_only=True):
     failing_checks: tuple[FailingCheck, ...] = ()
     view_age_ms: int = 0
     """The time since the crmd's current view arrived."""
+    alerts: tuple[AlertOutcome, ...] = ()
 
 
 class RestartLoop(msgspec.Struct, frozen=True, kw_only=True):

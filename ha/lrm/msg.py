@@ -269,6 +269,16 @@ class FailingCheck(msgspec.Struct, frozen=True, kw_only=True):
     """Why the last attempt has failed, with secrets masked."""
 
 
+class AlertOutcome(msgspec.Struct, frozen=True, kw_only=True):
+    """How the last call of an alert's agent for one recipient has ended on this node."""
+
+    settings: str
+    """A result of `ha.lrm.model.alerts.settings_of`."""
+    age_ms: int
+    error: str = ""
+    """The reason of a failure, with its secrets masked."""
+
+
 class GetAccount(Message, frozen=True, kw_only=True):
     """The crmd asks lrmd or connectd for its Account."""
 
@@ -285,6 +295,7 @@ class Account(Message, frozen=True, kw_only=True):
     """The remote and guest nodes that connectd's account covers, which are those with an established session."""
     failing_checks: list[FailingCheck] = []
     """The checks whose failures do not count yet."""
+    alerts: list[AlertOutcome] = []
 
 
 class RunAlert(Message, frozen=True, kw_only=True):

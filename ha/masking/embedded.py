@@ -27,6 +27,8 @@ _UNESCAPED_USER = re.compile(r"[^/:?#@\[]*:(?!\d+[/?#]).*(?=@)")
 """User information whose password has a character that should have been escaped, such as a slash."""
 _ADDRESS = re.compile(r"(?P<host>[^/?#]*)/?(?P<path>[^?]*)\??(?P<query>.*)")
 _WEBHOOK = re.compile(r"hook", re.IGNORECASE)
+_ENDPOINT = re.compile(r"((web)?hook|alert|event|message|notification|incident)s?|notify|enqueue", re.IGNORECASE)
+"""Usual ends of a webhook's path. They are no secrets, and searching for them would garble ordinary sentences."""
 _WITHOUT_SCHEME = re.compile(r"(?:https?:?/+)?[\w-]+(?:\.[\w-]+)+(?::\d+)?[/?#](?P<path>\S+)")
 _TOKEN = re.compile(
     r"(?<![\w-])(?:(?=[\w-]*[A-Z])(?=[\w-]*[a-z])[\w-]{12,}|[\w-]*[^\W_]{16}[\w-]*|[0-9a-f-]{36})", re.A
@@ -105,7 +107,8 @@ def _in_address(rest: str, host_at: int, start: int, is_webhook: bool) -> Iterat
     in_query = (query, *(value for name, _, value in values if is_secret_name(name) or _is_token(value)))
     tokens = tuple(part for part in path.split("/") if _is_token(part))
     if path and address["host"] and (is_webhook or tokens or _WEBHOOK.search(address["host"] + path)):
-        last = () if tokens or query else (path.rstrip("/").rpartition("/")[2],)
+        name = path.rstrip("/").rpartition("/")[2]
+        last = () if tokens or query or _ENDPOINT.fullmatch(name) else (name,)
         yield Found(start + address.start("path"), start + len(rest), (*last, *tokens, *in_query))
     elif query:
         yield Found(start + address.start("query"), start + len(rest), in_query)

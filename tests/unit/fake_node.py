@@ -15,7 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from lxml import etree
 
 from ha import __version__
-from ha.attrd.msg import Attribute, Attributes, QueryAttributes, UpdateAttribute, Updated
+from ha.attrd.msg import Attribute, Attributes, AwaitAttribute, QueryAttributes, UpdateAttribute, Updated
 from ha.cib.language.history import NOT_RUNNING, TransitionKey
 from ha.cib.language.refusal import Refusal
 from ha.cib.model.document import Document
@@ -90,9 +90,11 @@ class FakeNode:
             case UpdateAttribute():
                 self.attributes[request.node, request.name] = request.value
                 return Updated(request_id=request.request_id)
+            case AwaitAttribute():
+                return Updated(request_id=request.request_id)
             case QueryAttributes():
                 found = [Attribute(*key, value) for key, value in self.attributes.items() if value is not None]
-                wanted = [each for each in found if request.node in ("", each.node) and each.name == request.name]
+                wanted = [each for each in found if request.node in ("", each.node) and request.name in ("", each.name)]
                 return Attributes(request_id=request.request_id, attributes=wanted)
         raise AssertionError(f"unexpected request {request}")
 

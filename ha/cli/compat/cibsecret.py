@@ -40,6 +40,8 @@ EPILOG = """commands:
   delete RESOURCE PARAMETER        forget the secret, here, on the other nodes and in the CIB
   sync                             copy all secrets of this node to the other nodes
 
+RESOURCE may also be an alert, whose webhook's URL is the parameter `webhook`.
+
 Secrets are not encrypted, but readable by root alone. Other nodes that are online get changes through ssh (as root,
 without a password); nodes that are not need `cibsecret sync` before they join. A changed secret restarts nothing."""
 

@@ -8,10 +8,13 @@ has been reported, and sends the difference.
 configuration  lists, adds and deletes alerts
 sample         runs an agent as lrmd does, with a sample message
 review         one review: reads, decides, stores and sends
+courier        sends, and records the outcome for the status
 model          the history and the messages                            pure
 evidence       the failures and errors in the time line and the status  pure
-cases          decides which messages are due                          pure
+cases          decides which messages about these are due              pure
+threats        the same for the warnings about readiness               pure
 wording        their text                                              pure
 release_0_3    the history as that release stores and reads it         pure
-delivery       sendmail and HTTP
+formats        the requests that each kind of service takes            pure
+mail, webhook  sendmail and HTTP
 """

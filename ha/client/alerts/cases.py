@@ -8,16 +8,22 @@ Rule. A failure in the time line opens a case at once. An error without a failur
 over when the errors that came with it are gone, even if the lost node stays away. Further failures during a recovery
 update its case. Once the cluster can do no more, the case only waits for its own errors, and the next failure opens
 another. So a problem that nobody repairs hides no later one.
+
+Problem. Each side of a partition reports the other as lost, and a side that is fenced never sends its end.
+
+Rule. The id of a failure's case is chosen before the failure, so the end from the other side closes both. If the side
+without quorum survives, the next DC with quorum also takes over its cases.
 """
 
 from __future__ import annotations
 
 import copy
+from collections.abc import Sequence
 
-from ha.cib.language.node_names import node_key
 from ha.client.alerts import wording
 from ha.client.alerts.evidence import MAX_TRACKED, Evidence
-from ha.client.alerts.model import Case, Cause, History, State
+from ha.client.alerts.model import Case, Cause, History, Notice, State
+from ha.client.alerts.release_0_3 import has_earlier_release
 from ha.client.timeline.causality import CALM_MARGIN_MS
 from ha.pe.core.status.failcounts import base_name
 
@@ -31,13 +37,32 @@ LASTING_DURING_WORK_MS = 600_000
 """The same while the cluster is busy or a node is not online, as during its start or a reboot."""
 
 
-def reviewed(history: History, evidence: Evidence, since_ms: int) -> History:
-    """Return the next history, with the new messages at the end of `unsent`. Failures up to `since_ms` are skipped."""
-    review = _Review(copy.deepcopy(history), evidence, since_ms)
+def reviewed(history: History, evidence: Evidence, since_ms: int, inherited: Sequence[Case] = ()) -> History:
+    """Return the next history, with the new messages at the end of `unsent`. Failures up to `since_ms` are skipped.
+
+    `inherited` are the cases that a partition without quorum has left open.
+    """
+    history, cluster = copy.deepcopy(history), evidence.status.cluster
+    known = {wording.incident_id(each, cluster) for each in history.cases}
+    history.cases += (copy.deepcopy(each) for each in inherited if wording.incident_id(each, cluster) not in known)
+    if has_earlier_release(evidence.status):  # it would not know the id, and end the case under another
+        history.next_incident = ""
+    elif not history.next_incident:
+        history.next_incident = wording.digest(f"first in {cluster}", evidence.configured_ms)
+    review = _Review(history, evidence, since_ms)
     review.report_failures()
     review.judge_cases()
     review.report_lasting_errors()
     return review.history
+
+
+def reminders(history: History, evidence: Evidence) -> list[Notice]:
+    """Return a message about each open case, for a receiver that needs repeats."""
+    errors = evidence.errors(history.offline)
+    return [
+        wording.notice("problem", case, case.title, [errors[key] for key in errors if key in case.mentioned], evidence)
+        for case in history.cases
+    ]
 
 
 class _Review:
@@ -45,7 +70,8 @@ class _Review:
         self.history, self._evidence, self._now_ms = history, evidence, evidence.now_ms
         if history.settled_ms > self._now_ms:  # the clock was set back, or that of the previous DC was ahead
             history.settled_ms = self._now_ms - LASTING_MS
-        causes = evidence.causes_after(max(since_ms, history.settled_ms))
+        since_ms = max(since_ms, history.settled_ms)
+        causes, self._has_unsettled = evidence.causes_after(since_ms), bool(evidence.failures_after(since_ms))
         self._causes = [each for each in causes if each.at_ms <= self._now_ms + LASTING_MS]
         reported = (*self._causes, *(each for case in history.cases for each in case.causes))
         history.offline = evidence.lost_nodes & (history.offline | {each.subject for each in reported})
@@ -61,21 +87,25 @@ class _Review:
             return
         state: State = "problem" if case is None else "update"
         if case is None:
-            case = Case("", new[0].at_ms)
+            case = Case("", new[0].at_ms, incident=self.history.next_incident)
             self.history.cases.append(case)
+            if case.incident:
+                self.history.next_incident = wording.digest(f"next in {self._evidence.status.cluster}", case.began_ms)
         case.causes += new
         case.title = wording.title(each.text for each in case.causes)
         self._send(state, case, wording.title(each.text for each in new), self._errors_since(case))
 
     def judge_cases(self) -> None:
-        is_current = node_key(self._evidence.status.dc or "") == self._evidence.node  # or else the previous DC wrote it
-        if not is_current or any(self._now_ms - each.at_ms < QUIET_MS for each in self._causes):
+        if not self._evidence.is_current or any(self._now_ms - each.at_ms < QUIET_MS for each in self._causes):
             return
+        was_recovering = self._recovering() is not None
         for case in list(self.history.cases):
             if case.errors.isdisjoint(self._errors):
                 self._judge(case)
-        if self._causes and self._recovering() is None:
-            self.history.settled_ms = max(each.at_ms for each in self._causes) + CALM_MARGIN_MS
+        if (was_recovering or self._has_unsettled) and self._recovering() is None:
+            # That includes the failures of a resource that is disabled just now, and those in another DC's log.
+            ends = (each.at_ms + CALM_MARGIN_MS for each in self._causes)
+            self.history.settled_ms = max(self.history.settled_ms, self._now_ms - QUIET_MS, *ends)
         ailing = {*self._evidence.lost_nodes, *self._evidence.missing_resources}
         for case in self.history.cases:
             if case.errors:  # if a node or resource that has recovered fails again, that is a new problem
@@ -88,8 +118,12 @@ class _Review:
         new = [key for key in self._errors if key not in known]
         lasting = self._older_than(LASTING_DURING_WORK_MS if is_working else LASTING_MS, new)
         # A long start or stop is no problem until it times out, which is a failure.
-        if lasting and all(each.interval_ms or each.age_ms > each.timeout_ms for each in status.actions):
-            title = wording.title(self._errors[key].text for key in lasting)
+        if not lasting or not all(each.interval_ms or each.age_ms > each.timeout_ms for each in status.actions):
+            return
+        title, case = wording.title(self._errors[key].text for key in lasting), self._recovering()
+        if case is not None and set(lasting) <= set(errors := self._errors_since(case)):
+            self._send("update", case, title, errors)
+        else:
             case = Case(title, min(self.history.first_seen_ms[key] for key in lasting), errors=set(lasting))
             self.history.cases.append(case)
             self._send("problem", case, title, lasting)

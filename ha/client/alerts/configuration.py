@@ -17,11 +17,15 @@ from ha.client import changes
 from ha.client.check.alerts import alert_obstacles
 from ha.client.editing import references
 from ha.client.editing.definitions import given, require_unused, with_added
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
 from ha.client.proposals import Proposal, Proposer, proposes
 from ha.client.source.names import unknown_name
+from ha.config.alert_addresses import address_fault
+from ha.config.alert_parameters import DEFAULT_FORMAT, FORMAT
 from ha.crm.model.alerts import read_alerts
-from ha.lrm.model.alerts import SHIPPED_NAMES, SHIPPED_PATHS
-from ha.masking import RECIPIENT, mask, mask_value
+from ha.lrm.model.alerts import SHIPPED_NAMES, SHIPPED_PATHS, STORED_WEBHOOK
+from ha.masking import RECIPIENT, STORED, is_secret_name, mask, mask_value
 from ha.root import Root
 
 
@@ -33,6 +37,8 @@ class Alert(Struct, frozen=True):
     """With masks for their secrets."""
     enabled: bool
     description: str
+    format: str = ""
+    """Only a webhook has one."""
 
 
 def configured(root: Root) -> list[Alert]:
@@ -47,24 +53,47 @@ def configured(root: Root) -> list[Alert]:
 def _alert(element: Element, is_enabled: bool) -> Alert:
     path, description = element.get("path", ""), mask(element.get("description", ""))
     recipients = tuple(mask_value(RECIPIENT, each.get("value", "")) for each in element.iterfind("recipient"))
-    return Alert(element.get("id", ""), SHIPPED_NAMES.get(path, path), recipients, is_enabled, description)
+    agent, pair = SHIPPED_NAMES.get(path, path), element.find(f"instance_attributes/nvpair[@name='{FORMAT}']")
+    form = "" if agent != "webhook" else DEFAULT_FORMAT if pair is None else mask(pair.get("value", ""))
+    return Alert(element.get("id", ""), agent, recipients, is_enabled, description, form)
 
 
 @proposes
 def add(
     root: Root, name: str, agent: str, recipients: Sequence[str] = (), *, params: Mapping[str, str] | None = None,
-    meta: Mapping[str, str] | None = None,
+    meta: Mapping[str, str] | None = None, format: str = "", has_new_secrets: bool = False,
 ) -> Proposal:  # fmt: skip
-    """Add an alert. `agent` is `mail`, `webhook`, or the absolute path of another agent."""
+    """Add an alert. `agent` is `mail`, `webhook`, or the absolute path of another agent.
+
+    A webhook or a parameter that is `lrm://` is a stored secret. With `has_new_secrets`, the caller will store those.
+    """
     proposer = Proposer(root)
     require_unused(proposer.before, name)
     unique = list(dict.fromkeys(recipients))
-    keys = given(params=dict(params or {}), meta=dict(meta or {}))
+    keys = given(params=dict(params or {}), meta=dict(meta or {}), format=format)
     keys |= {agent: unique} if agent in SHIPPED_PATHS else {"path": agent, "recipients": unique}
     configuration = with_added(proposer.before, {"alerts": {name: keys}}, proposer.catalog)
     proposal = proposer.propose(configuration=configuration, check=True)
-    obstacles = (f"{each.text}; {each.remedy}" for each in alert_obstacles(root, configuration, only=[name]))
+    found = alert_obstacles(root, configuration, only=[name], checks_secrets=not has_new_secrets)
+    obstacles = (f"{each.text}; {each.remedy}" for each in found)
     return replace(proposal, warnings=(*proposal.warnings, *obstacles))
+
+
+def split_secrets(
+    agent: str, recipients: Sequence[str], params: Mapping[str, str]
+) -> tuple[list[str], dict[str, str], dict[str, str]]:
+    """Return the recipients and parameters with `lrm://` for their secrets, and the secrets by name."""
+    secrets = {key: value for key, value in params.items() if is_secret_name(key) or mask_value(key, value) != value}
+    public = {key: STORED if key in secrets else value for key, value in params.items()}
+    if agent == "webhook":
+        if len(set(recipients)) > 1:
+            raise ClientError(Exit.USAGE, "an alert can have only one stored webhook", "add a second alert")
+        if fault := address_fault(agent, recipients[0]):
+            raise ClientError(Exit.CONFIGURATION, fault)
+        secrets[STORED_WEBHOOK], recipients = recipients[0], [STORED]
+    if not secrets:
+        raise ClientError(Exit.USAGE, "the alert has no webhook, password or key that could be stored")
+    return list(recipients), public, {key: value for key, value in secrets.items() if value != STORED}
 
 
 @proposes

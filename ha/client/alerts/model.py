@@ -10,13 +10,25 @@ from typing import Literal
 
 from msgspec import Struct
 
-from ha.client.problems import Problem
+from ha.client.problems import Problem, Severity
 
 State = Literal["problem", "update", "over", "test"]
 
 
+class DeliveryError(Exception):
+    """The receiver has not accepted a message. It may do so later, but not before `pause_s` has passed."""
+
+    def __init__(self, reason: str, pause_s: float = 0) -> None:
+        super().__init__(reason)
+        self.pause_s = pause_s
+
+
+class Refused(DeliveryError):
+    """The receiver would refuse this message again."""
+
+
 class Notice(Struct, frozen=True, kw_only=True):
-    """One message. Its fields are the JSON that a webhook receives."""
+    """One message. Its fields, except the last two, are the body of the format `json`."""
 
     text: str
     """The whole message for people. Its first line is the subject."""
@@ -34,6 +46,9 @@ class Notice(Struct, frozen=True, kw_only=True):
     duration_ms: int | None = None
     problems: tuple[Problem, ...] = ()
     """The first failures of the case, and the problems that `text` lists."""
+    severity: Severity = "error"
+    """The same in all messages about one problem."""
+    began_ms: int = 0
 
     @property
     def subject(self) -> str:
@@ -63,6 +78,8 @@ class Case(Struct):
     """The keys of the errors for whose end it waits. Empty while the cluster is still recovering."""
     mentioned: set[str] = set()
     """The keys of the errors that its messages have covered."""
+    incident: str = ""
+    """Its id in the messages. If empty, that is made of `began_ms`, as in release 0.3.0."""
 
 
 class History(Struct):
@@ -79,3 +96,24 @@ class History(Struct):
     """The oldest first."""
     sentence_keys: set[str] | None = None
     """Only in the stored form: see `release_0_3`. None if that release has written it."""
+    next_incident: str = ""
+    """The id of the next case that a failure opens. Both sides of a partition then use the same."""
+
+
+class Threat(Struct):
+    """A warning about readiness that was seen lately."""
+
+    first_seen_ms: int
+    subjects: tuple[str, ...]
+    unchecked: set[str]
+    """Digests of what the status could not check when it last had the warning. These gaps do not hide it."""
+    absent_since_ms: int | None = None
+
+
+class Threats(Struct):
+    """What has been reported to one recipient about readiness. A DC of release 0.3.0 leaves this record alone."""
+
+    seen: dict[str, Threat] = {}
+    """By the warning's id."""
+    cases: list[Case] = []
+    """Their `errors` are the ids of the warnings that are not over."""

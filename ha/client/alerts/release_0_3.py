@@ -13,8 +13,15 @@ from msgspec.structs import replace
 
 from ha.client.alerts.model import History
 from ha.client.problems import Problem
+from ha.client.status.model import Status
+from ha.config.alert_parameters import BEFORE_FORMATS
 
 _QUANTITY = re.compile(r"(?<!\S)[\d.]+ (ms|s|min|times)\b")
+
+
+def has_earlier_release(status: Status) -> bool:
+    """Return True if a member runs release 0.3.0 or an earlier one."""
+    return any(each.release in BEFORE_FORMATS for each in status.nodes)
 
 
 def from_stored(stored: History, problems: Mapping[str, Problem]) -> History:

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """One review for one recipient: reads the cluster, updates the history, and sends the messages that are due.
 
-The history is a shared record (`ha.client.source.shared_records`) that no fencing clears.
+The history is a shared record (`ha.client.source.shared_records`) that no fencing clears. Two more hold the warnings
+about readiness, and the cases of a partition without quorum, whose history is overwritten when the partitions merge.
 
 A message is stored before it is sent and removed afterwards. If the DC fails in between, the next one sends it again.
 """
@@ -11,12 +12,15 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from typing import TypeVar
 
-from ha.client.alerts.cases import reviewed
+from ha.client.alerts import cases, threats
+from ha.client.alerts.courier import Courier
 from ha.client.alerts.evidence import Evidence
-from ha.client.alerts.model import History, Notice
+from ha.client.alerts.model import Case, History, Notice, Refused, Threats
 from ha.client.alerts.release_0_3 import from_stored, to_stored
+from ha.client.errors import SourceError
 from ha.client.process.audit import AuditLog
 from ha.client.process.clock import Clock
 from ha.client.source import attributes, shared_records
@@ -24,18 +28,23 @@ from ha.client.source.log_lines import own_logs, read_log
 from ha.client.status.reading import read_status
 from ha.client.timeline.incidents import Incident, incidents_in
 from ha.directives import ConfigError
-from ha.ipc.client import Connection
+from ha.ipc.client import Connection, NotConnected
 from ha.machine import Level
 from ha.root import Root
 
 PROGRAM = "alerts"
 HISTORY_NODE = "#alerts"
+THREATS, MINORITY = "-threats", "-minority"
+"""Appended to the name of the history, for the two other records."""
 ATTRD_TIMEOUT_MS = 20_000
+MEMBERS_TIMEOUT_MS = 2_000
 MAX_UNSENT = 20
 RETRY_FOR_MS = 3_600_000
 LOOK_BACK_MS = 600_000
 """An older failure in this node's log is from a time when another node was the DC, and is not reported."""
 MAX_LOG_BYTES = 2 * 1024 * 1024
+
+R = TypeVar("R")
 
 
 class Review:
@@ -45,23 +54,56 @@ class Review:
         self._root, self._receiver, self._clock = root, receiver, clock
         self._attribute = hashlib.sha256(receiver.encode()).hexdigest()[:32]
 
-    def run(self, since_ms: int, send: Callable[[Notice], None]) -> None:
-        """Report what has happened after `since_ms`. Raises ClientError, NotConnected, and what `send` raises."""
-        stored, now_ms = self._load(), int(self._clock.time() * 1000)
+    def run(self, since_ms: int, courier: Courier, *, repeats: bool = False) -> None:
+        """Report what has happened after `since_ms`, and with `repeats` each open case again.
+
+        Raises ClientError, NotConnected, and what the courier raises for a message that is to be sent again.
+        """
+        stored, now_ms = self._load("", History, lambda: History(sentence_keys=set())), int(self._clock.time() * 1000)
+        known, minority = self._load(THREATS, Threats, Threats), self._load(MINORITY, list[Case], list)
         # The log is read last, so that it has the cause of each error in the status.
         status = read_status(self._root)
         incidents = self._incidents(min([now_ms, *(case.began_ms for case in stored.cases)]) - LOOK_BACK_MS)
-        evidence = Evidence(self._root.node_name(), now_ms, status, incidents)
-        history = reviewed(from_stored(stored, evidence.problems), evidence, max(since_ms, now_ms - LOOK_BACK_MS))
-        history = to_stored(history, evidence.problems)
+        evidence = Evidence(self._root.node_name(), now_ms, status, incidents, since_ms)
+        current = cases.reviewed(
+            from_stored(stored, evidence.problems), evidence, max(since_ms, now_ms - LOOK_BACK_MS),
+            minority if status.quorum else (),
+        )  # fmt: skip
+        tracked, notices = threats.reviewed(known, evidence)
+        history = to_stored(current, evidence.problems)
+        history.unsent += notices
         while history.unsent and (len(history.unsent) > MAX_UNSENT or now_ms - history.unsent[0].at_ms > RETRY_FOR_MS):
             self._log("error", f"discarding a message that could not be delivered: {history.unsent.pop(0).subject}")
         if history != stored:
-            self._store(history)
+            self._store("", history)
+        if tracked != known:
+            self._store(THREATS, tracked)
+        if (without_quorum := [] if status.quorum else current.cases) != minority:
+            self._store(MINORITY, without_quorum)
+        if history.unsent and history.unsent != stored.unsent:
+            self._await_members(THREATS if notices else "")
+        reminders = [*cases.reminders(current, evidence), *threats.reminders(tracked, evidence)] if repeats else []
+        if courier.is_ready():
+            self._deliver(history, reminders, courier)
+
+    def _deliver(self, history: History, reminders: Sequence[Notice], courier: Courier) -> None:
+        fresh = {each.incident for each in history.unsent}
         while history.unsent:
-            send(notice := history.unsent.pop(0))
-            self._store(history)
-            self._log("notice", f"sent {notice.subject}")
+            is_sent = self._send(notice := history.unsent.pop(0), courier)
+            self._store("", history)
+            if is_sent:
+                self._log("notice", f"sent {notice.subject}")
+        for notice in (each for each in reminders if each.incident not in fresh):
+            self._send(notice, courier)
+
+    def _send(self, notice: Notice, courier: Courier) -> bool:
+        """Send a message, and return False if it is refused for good."""
+        try:
+            courier.send(notice)
+        except Refused as refusal:
+            self._log("error", f"discarding a message, because {refusal}: {notice.subject}")
+            return False
+        return True
 
     def _incidents(self, since_ms: int) -> list[Incident]:
         try:
@@ -72,20 +114,27 @@ class Review:
             return []
         return incidents_in(line for log in logs for line in log.lines if line.at_ms >= since_ms)
 
-    def _load(self) -> History:
+    def _load(self, suffix: str, record_type: type[R], empty: Callable[[], R]) -> R:
         with Connection.open(self._root, "attrd", program=PROGRAM) as attrd:
-            found = attributes.query(attrd, HISTORY_NODE, self._attribute, ATTRD_TIMEOUT_MS)
-        if not found:
-            return History(sentence_keys=set())
+            found = attributes.query(attrd, HISTORY_NODE, self._attribute + suffix, ATTRD_TIMEOUT_MS)
         try:
-            return shared_records.decode(found[0].value, History)
+            return shared_records.decode(found[0].value, record_type) if found else empty()
         except shared_records.DamagedRecord as error:
             self._log("warning", f"the record of earlier messages is damaged, so some may be repeated: {error}")
-            return History(sentence_keys=set())
+            self._store(suffix, empty())
+            return empty()
 
-    def _store(self, history: History) -> None:
+    def _store(self, suffix: str, record: object) -> None:
         with Connection.open(self._root, "attrd", program=PROGRAM) as attrd:
-            shared_records.store(attrd, HISTORY_NODE, self._attribute, history, ATTRD_TIMEOUT_MS)
+            shared_records.store(attrd, HISTORY_NODE, self._attribute + suffix, record, ATTRD_TIMEOUT_MS)
+
+    def _await_members(self, suffix: str) -> None:
+        """Wait briefly until all members have a record, so that the next DC can end what this one reports."""
+        try:
+            with Connection.open(self._root, "attrd", program=PROGRAM) as attrd:
+                attributes.await_members(attrd, HISTORY_NODE, self._attribute + suffix, MEMBERS_TIMEOUT_MS)
+        except (NotConnected, SourceError) as error:
+            self._log("info", f"sending before all members have the record of the message: {error}")
 
     def _log(self, level: Level, text: str) -> None:
         with contextlib.closing(AuditLog(self._root, PROGRAM)) as log:

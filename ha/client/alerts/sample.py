@@ -11,19 +11,22 @@ from msgspec import Struct
 
 from ha.client import changes
 from ha.client.alerts.configuration import require_alerts
+from ha.client.alerts.courier import ATTRD_TIMEOUT_MS
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.source import alert_deliveries
 from ha.crm.model.alerts import AlertAgent, AlertEvent, call_of, node_event, read_alerts
-from ha.lrm.io.alerts import alert_job
+from ha.ipc.client import NotConnected
+from ha.lrm.core.alerts import agent_request, failure_of
+from ha.lrm.io.alerts import alert_job, output_secrets
 from ha.lrm.io.results import agent_result
-from ha.lrm.model.execution import RunAlertAgent
 from ha.masking import RECIPIENT, mask_value
 from ha.rmd.io.directories import cluster_owner
 from ha.root import Root
 from ha.runner import process
 from ha.runner.model import End, Job
-from ha.runner.output import secrets_of
 from ha.runner.places import agent_environment
+from ha.runner.secrets import SecretError
 
 
 class Sample(Struct, frozen=True):
@@ -65,14 +68,18 @@ def send_samples(
 
 
 def _run(root: Root, agent: AlertAgent, event: AlertEvent, run_job: Callable[[Job], End]) -> str:
-    """Run the agent, and return why it failed, or ""."""
-    call = call_of(agent, event, 0)
-    request = RunAlertAgent(
-        job="sample", path=call.path, timeout_ms=call.timeout_ms, timestamp_format=call.timestamp_format,
-        at_ms=call.at_ms, environment=call.environment,
-    )  # fmt: skip
-    job = alert_job(request, agent_environment(root, root.node_name()), cluster_owner(root), "ha alert test")
-    result = agent_result("ocf", "alert", run_job(job), secrets_of(job))
-    if result.status == "done" and result.rc == 0:
-        return ""
-    return result.exit_reason or result.output.rpartition("\n")[2] or f"the agent has exited with {result.rc}"
+    """Run the agent, record the outcome for the status, and return why it failed, or ""."""
+    call, node, address = call_of(agent, event, 0), root.node_name(), ""
+    request = agent_request(call, "sample", call.timeout_ms)
+    try:
+        job = alert_job(root, request, agent_environment(root, node), cluster_owner(root), "ha alert test")
+    except SecretError as missing:
+        error = str(missing)
+    else:
+        error = failure_of(agent_result("ocf", "alert", run_job(job), output_secrets(job)))
+        address = alert_deliveries.address_digest(job.environment)
+    if changes.is_live():
+        delivery = alert_deliveries.Delivery(node, time.time_ns() // 1_000_000, error, address=address)
+        with ClientError.wrapping(NotConnected, Exit.NOT_CONNECTED, "cannot record the outcome of the sample: "):
+            alert_deliveries.store(root, request.settings, delivery, ATTRD_TIMEOUT_MS)
+    return error

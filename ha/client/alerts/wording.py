@@ -6,6 +6,7 @@ from __future__ import annotations
 import datetime
 import hashlib
 from collections.abc import Iterable, Iterator, Sequence
+from typing import Literal
 
 from msgspec.structs import replace
 
@@ -21,6 +22,15 @@ MAX_IN_TITLE = 3
 MAX_PROBLEMS = 6
 MAX_LINE_LENGTH = 400
 
+Ending = Literal["", "accepted", "unchecked"]
+"""Why a warning is over, if it was not repaired."""
+_THREAT = "the cluster is not ready for the next failure"
+_ENDINGS: dict[Ending, str] = {
+    "": "the warning has ended",
+    "accepted": "the operator has accepted the warning, and its cause remains",
+    "unchecked": "the warning can no longer be checked, and its cause may remain",
+}
+
 
 def title(texts: Iterable[str]) -> str:
     return _line(listed(texts, MAX_IN_TITLE))
@@ -33,29 +43,54 @@ def notice(state: State, case: Case, headline: str, errors: Sequence[Problem], e
     duration_ms, duration = _duration(case, incidents, evidence.now_ms) if state == "over" else (None, "")
     if state == "over" and evidence.lost_nodes:
         headline += f" (still offline: {listed(sorted(evidence.lost_nodes))})"
-    began = datetime.datetime.fromtimestamp(case.began_ms // 1000, datetime.UTC)
     problems = [*errors, *(each for each in status.problems if each.severity == "warning")]
+    message = _notice(state, case, headline, effect, duration, problems, evidence)
+    return replace(message, duration_ms=duration_ms)
+
+
+def threat_notice(
+    state: State, case: Case, warnings: Sequence[Problem], evidence: Evidence, ending: Ending = ""
+) -> Notice:
+    """Return a message about a case of readiness, which lists these warnings."""
+    headline = f"{case.title} ({ending})" if ending else case.title
+    if state != "over":
+        return replace(_notice(state, case, headline, _THREAT, "", warnings, evidence), severity="warning")
+    age_ms = max(0, evidence.now_ms - case.began_ms)
+    message = _notice(state, case, headline, _ENDINGS[ending], f"about {_span(age_ms)}", warnings, evidence)
+    return replace(message, severity="warning", duration_ms=age_ms)
+
+
+def _notice(
+    state: State, case: Case, headline: str, effect: str, duration: str, problems: Sequence[Problem], evidence: Evidence
+) -> Notice:
+    cluster = evidence.status.cluster
+    began = datetime.datetime.fromtimestamp(case.began_ms // 1000, datetime.UTC)
     # Of two with one id, that of the status is kept, because it has the reason and the remedy.
     shown = {each.id: each for each in (*map(_failure, case.causes[:MAX_PROBLEMS]), *problems[:MAX_PROBLEMS])}.values()
     lines = [
-        f"[{status.cluster}] {state.upper()}: {headline}", "",
+        f"[{cluster}] {state.upper()}: {headline}", "",
         f"Cause: {case.title}", f"Effect: {effect}", f"Began: {began:%Y-%m-%d %H:%M:%S} UTC",
         *([f"Duration: {duration}"] if duration else []),
         *_problem_lines(problems),
         "", f"Sent by {evidence.node}. For more, run there: ha status; ha timeline --last",
     ]  # fmt: skip
-    text, incident = "\n".join(map(_line, lines)), _digest(status.cluster, case.began_ms)
+    text = "\n".join(map(_line, lines))
     return Notice(
-        text=text, state=state, cluster=status.cluster, node=evidence.node, id=_digest(text, evidence.now_ms),
-        incident=incident, at_ms=evidence.now_ms, cause=case.title, effect=effect, duration_ms=duration_ms,
+        text=text, state=state, cluster=cluster, node=evidence.node, id=digest(text, evidence.now_ms),
+        incident=incident_id(case, cluster), at_ms=evidence.now_ms, cause=case.title, effect=effect,
         problems=tuple(replace(each, text=_line(each.text), remedy=_line(each.remedy), check=None) for each in shown),
+        began_ms=case.began_ms,
     )  # fmt: skip
+
+
+def incident_id(case: Case, cluster: str) -> str:
+    return case.incident or digest(cluster, case.began_ms)
 
 
 def sample(cluster: str, node: str, now_ms: int) -> Notice:
     """Return the message of `ha alert test`."""
     subject = _line(f"[{cluster}] TEST: a sample alert from {node}")
-    text, name = f"{subject}\n\nThis message was sent with `ha alert test`, and needs no action.", _digest(node, now_ms)
+    text, name = f"{subject}\n\nThis message was sent with `ha alert test`, and needs no action.", digest(node, now_ms)
     return Notice(text=text, state="test", cluster=cluster, node=node, id=name, incident=name, at_ms=now_ms)
 
 
@@ -117,5 +152,5 @@ def _line(text: str) -> str:
     return shown if len(shown) <= MAX_LINE_LENGTH else f"{shown[:MAX_LINE_LENGTH]} ..."
 
 
-def _digest(text: str, at_ms: int) -> str:
+def digest(text: str, at_ms: int) -> str:
     return hashlib.sha256(f"{at_ms} {text}".encode()).hexdigest()[:16]

@@ -20,6 +20,7 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.process.remote_shell import playground_node, run_on
 from ha.client.source.cib import CibSource
+from ha.lrm.model.alerts import SHIPPED_NAMES, STORED_WEBHOOK
 from ha.root import Root
 from ha.runner import secrets as files
 
@@ -98,28 +99,31 @@ def receive(root: Root, payload: bytes) -> None:
 
 
 def parameter_in(cib: Element, resource: str, parameter: str) -> str:
-    """Return the value of a primitive's parameter in the CIB, or "" if it has none."""
-    pair = _pair(_primitive(cib, resource), parameter)
+    """Return the value of a primitive's or alert's parameter in the CIB, or "" if it has none."""
+    pair = _pair(_owner(cib, resource), parameter)
     return "" if pair is None else pair.get("value", "")
 
 
 def set_parameter(source: CibSource, cib: Element, resource: str, parameter: str, value: str | None) -> None:
-    """Set a primitive's parameter in the CIB, or delete it if `value` is None. `cib` was read from `source`."""
-    primitive = _primitive(cib, resource)
-    pair = _pair(primitive, parameter)
+    """Set a primitive's or alert's parameter, or delete it if `value` is None. `cib` was read from `source`."""
+    owner = _owner(cib, resource)
+    pair = _pair(owner, parameter)
+    taken = {each.get("id") for each in cib.iterfind("configuration//*[@id]")}
     if pair is not None:
-        operand = etree.Element("nvpair", {"id": pair.get("id", ""), **({} if value is None else {"value": value})})
+        operand = etree.Element(pair.tag, {"id": pair.get("id", ""), **({} if value is None else {"value": value})})
     elif value is None:
         return
+    elif _is_webhook(owner, parameter):
+        operand = etree.Element("alert", id=resource)
+        etree.SubElement(operand, "recipient", id=_unused(f"{resource}-recipient", taken), value=value)
     else:
-        taken = {each.get("id") for each in cib.iterfind("configuration//*[@id]")}
-        plain = (each for each in primitive.iterfind("instance_attributes[@id]") if each.find("rule") is None)
+        plain = (each for each in owner.iterfind("instance_attributes[@id]") if each.find("rule") is None)
         set_id = next((each.get("id", "") for each in plain), "") or _unused(f"{resource}-instance_attributes", taken)
-        operand = etree.Element("primitive", id=resource)
+        operand = etree.Element(owner.tag, id=resource)
         holder = etree.SubElement(operand, "instance_attributes", id=set_id)
         etree.SubElement(holder, "nvpair", id=_unused(derive_id(set_id, parameter), taken), name=parameter, value=value)
-    xml = etree.tostring(operand, encoding="unicode")
-    written = source.write("delete" if value is None else "modify", scope="resources", xml=xml)
+    xml, scope = etree.tostring(operand, encoding="unicode"), "alerts" if owner.tag == "alert" else "resources"
+    written = source.write("delete" if value is None else "modify", scope=scope, xml=xml)
     if written.outcome != "committed":
         raise ClientError(written.rc or Exit.ERROR, f"the CIB could not be changed: {written.reason}")
 
@@ -128,12 +132,19 @@ def _unused(name: str, taken: set[str | None]) -> str:
     return next(each for each in (name, *(f"{name}-{n}" for n in range(2, len(taken) + 3))) if each not in taken)
 
 
-def _primitive(cib: Element, resource: str) -> Element:
-    for primitive in cib.iterfind("configuration/resources//primitive"):
-        if primitive.get("id") == resource:
-            return primitive
-    raise ClientError(Exit.NO_SUCH_OBJECT, f"there is no resource {resource}")
+def _owner(cib: Element, name: str) -> Element:
+    for owner in (*cib.iterfind("configuration/resources//primitive"), *cib.iterfind("configuration/alerts/alert")):
+        if owner.get("id") == name:
+            return owner
+    raise ClientError(Exit.NO_SUCH_OBJECT, f"there is no resource {name}")
 
 
-def _pair(primitive: Element, parameter: str) -> Element | None:
-    return next((p for p in primitive.iterfind("instance_attributes/nvpair") if p.get("name") == parameter), None)
+def _is_webhook(owner: Element, parameter: str) -> bool:
+    return parameter == STORED_WEBHOOK and SHIPPED_NAMES.get(owner.get("path", "")) == "webhook"
+
+
+def _pair(owner: Element, parameter: str) -> Element | None:
+    """Return the element with the parameter's value. For a webhook, that is the stored recipient, or else the first."""
+    if _is_webhook(owner, parameter):
+        return min(owner.iterfind("recipient"), key=lambda each: each.get("value") != files.MAGIC, default=None)
+    return next((p for p in owner.iterfind("instance_attributes/nvpair") if p.get("name") == parameter), None)

@@ -44,8 +44,13 @@ def update(attrd: Connection, request: UpdateAttribute, timeout_ms: int, *, awai
     """Make a change, and return when this node has it, or every member. Raises SourceError, NotConnected."""
     expect_updated(change(attrd, request, timeout_ms))
     if awaits_members:
-        wait = AwaitAttribute(request_id=attrd.new_request_id(), name=request.name, node=request.node)
-        expect_updated(attrd.ask_with_retry(wait, timeout_ms))
+        await_members(attrd, request.node, request.name, timeout_ms)
+
+
+def await_members(attrd: Connection, node: str, name: str, timeout_ms: int) -> None:
+    """Return when every member has this node's value of an attribute. Raises SourceError, NotConnected."""
+    wait = AwaitAttribute(request_id=attrd.new_request_id(), name=name, node=node)
+    expect_updated(attrd.ask_with_retry(wait, timeout_ms))
 
 
 def expect_updated(answer: Message) -> None:

@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from msgspec import Struct
 
 from ha.client.problems import Problem
+from ha.client.source.alert_deliveries import Delivery
 from ha.client.source.member_reports import MemberReport
 from ha.client.status.corosync import Corosync
 from ha.client.status.model import Finding
@@ -44,3 +45,7 @@ class Observations(Struct, frozen=True, kw_only=True):
     """The remaining findings about this node's links, disk and files."""
     readiness: tuple[Finding, ...] = ()
     """The findings about readiness that follow from the shared records, such as a drill's result."""
+    deliveries: Mapping[str, Delivery] | None = {}
+    """The records of the alerts' last deliveries. None if attrd has not answered."""
+    asked_at_ms: int = 0
+    """The Unix time at which the reports had arrived."""

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
+from ha.client.status.alerts import delivery_findings
 from ha.client.status.live_readiness import live_findings
 from ha.client.status.model import Finding, Readiness, Status
 from ha.client.status.observations import Observations
@@ -22,6 +23,7 @@ def readiness_findings(cluster: Cluster, observed: Observations) -> Iterator[Fin
     """Yield a warning for each threat to the next failover, and a sentence for each part that was not checked."""
     yield from live_findings(cluster, observed)
     yield from observed.readiness
+    yield from delivery_findings(cluster, observed)
 
 
 def readiness_of(status: Status, findings: Iterable[Finding], *, sees_all: bool = True) -> Readiness:

@@ -18,6 +18,7 @@ from ha.client.errors import ClientError, SourceError
 from ha.client.exit_codes import Exit
 from ha.client.fence_state import history
 from ha.client.problems import Problem
+from ha.client.source import alert_deliveries
 from ha.client.source.access import sees_whole_cib
 from ha.client.source.cib import chosen_file, read_cib
 from ha.client.source.cluster_layer import is_corosync, node_settings, peer_addresses
@@ -28,6 +29,7 @@ from ha.client.source.waits import dc_state
 from ha.client.status import drills, local
 from ha.client.status.absent_peer import newer_configurations
 from ha.client.status.actions import is_slow
+from ha.client.status.alerts import has_alerts
 from ha.client.status.corosync import Corosync, membership_problems
 from ha.client.status.disks import Faults, disk_problems, faults_of, warning_before_stop
 from ha.client.status.haresources import status_of_pair
@@ -141,6 +143,8 @@ def _observe(root: Root, cib: bytes, cluster: Cluster) -> Observations:
         corosync=corosync,
         peers=peers,
         has_tie_breaker=any(line.name == "tie_breaker" for line in ha_cf_directives(root)),
+        deliveries=_deliveries(root, down) if has_alerts(cluster) and not is_partial else {},
+        asked_at_ms=time.time_ns() // 1_000_000,
         is_cib_partial=is_partial,
         causes=(*local.worker_problems(root, down), *disks, *(() if is_partial else _isolation(root, cluster, peers))),
         other_findings=findings,
@@ -171,6 +175,13 @@ def disk_warnings(root: Root, leaving: Iterable[str]) -> list[str]:
 def _disk_faults(root: Root, reports: dict[str, MemberReport], *, asks_cib: bool) -> Faults:
     by_key = {node_key(name): report for name, report in reports.items()}
     return faults_of(root.node_name(), read_faults(root), by_key, cib_errors(root) if asks_cib else {})
+
+
+def _deliveries(root: Root, down: dict[str, str]) -> dict[str, alert_deliveries.Delivery] | None:
+    try:
+        return None if "attrd" in down else alert_deliveries.load(root, MEMBERS_TIMEOUT_MS)
+    except (NotConnected, SourceError):
+        return None
 
 
 def _view_of_ccm(root: Root) -> View | None:

@@ -13,9 +13,11 @@ from ha.cib.language.acceptances import accepted_id, is_acceptance
 from ha.cib.language.option import Option
 from ha.cib.language.options import BY_NAME, ClusterOptions
 from ha.cib.language.values import boolean
+from ha.config.alert_parameters import FORMAT, FORMATS
 from ha.config.convert.model import Remarks
 from ha.lrm.model.alerts import SHIPPED_NAMES
 from ha.lrm.model.limits import LIMITS
+from ha.masking import STORED
 from ha.stonith.model.configuration import DETECT_POWER_OFF
 
 OUR_OPTIONS: Mapping[Option[Any], str] = {
@@ -64,7 +66,14 @@ def remark_on_agents(root: etree._Element, remarks: Remarks) -> None:
     """Report the resources and alerts that Pacemaker cannot run."""
     for alert in root.iterfind("configuration/alerts/alert"):
         if name := SHIPPED_NAMES.get(alert.get("path", "")):
-            remarks.lost(alert, f"Pacemaker cannot run the alert agent {name}", "use one of its sample alert agents")
+            pair = alert.find(f"instance_attributes/nvpair[@name='{FORMAT}']")
+            form = (
+                f", and has no format {pair.get('value')}" if pair is not None and pair.get("value") in FORMATS else ""
+            )
+            what = f"Pacemaker cannot run the alert agent {name}{form}"
+            remarks.lost(alert, what, "use one of its sample alert agents")
+        elif alert.find(f".//nvpair[@value='{STORED}']") is not None:
+            remarks.lost(alert, "Pacemaker gives an alert agent no stored secrets", "put the value into the CIB")
     for resource in root.iter("primitive", "template"):
         agent_class, agent = resource.get("class"), resource.get("type", "")
         if agent_class == "heartbeat":

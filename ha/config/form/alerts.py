@@ -7,7 +7,8 @@ from collections.abc import Mapping
 
 from ha.cib.language.characters import unusual_character_note
 from ha.config.alert_addresses import address_fault
-from ha.config.form.attribute_sets import META, PARAMS
+from ha.config.alert_parameters import FORMAT, FORMATS, format_fault
+from ha.config.form.attribute_sets import META, PARAMS, SecretSource, pair_draft
 from ha.config.form.drafts import Draft, Item
 from ha.config.form.fields import (
     Attribute,
@@ -37,6 +38,11 @@ _RECIPIENT = Kind(
     "recipient", Id(), *attributes("value description"), PARAMS, META,
     needs=["value"], id_words=["recipient"], short="value",
 )  # fmt: skip
+_WEBHOOK = Kind(
+    "recipient", Id(), *attributes("value description"), SecretSource(), PARAMS, META,
+    needs=["value|file|env"], id_words=["recipient"], short="value", title="webhook",
+)  # fmt: skip
+_RECIPIENTS = {"mail": _RECIPIENT, "webhook": _WEBHOOK}
 
 
 class _Shipped(Field):
@@ -55,7 +61,7 @@ class _Shipped(Field):
         draft.set("path", SHIPPED_PATHS[agent], entries[agent].place)
         _SELECT.read({"select": Item(Node({"attributes": Node(NO_EVENTS)}), draft.place, [])}, draft)
         for item in entries[agent].items():
-            recipient = _RECIPIENT.read(item)
+            recipient = _RECIPIENTS[agent].read(item)
             draft.children.append(recipient)
             if "value" in recipient.attributes and (fault := address_fault(agent, recipient.attributes["value"])):
                 item.complain(fault)
@@ -73,7 +79,45 @@ class _Shipped(Field):
         data.update({agent: recipients[0] if len(recipients) == 1 else recipients, **rest})
 
     def describe(self, tag: str, definitions: JsonSchema) -> JsonSchema:
-        return dict.fromkeys(self.keys, one_or_many(_RECIPIENT.describe(definitions)))
+        return {key: one_or_many(_RECIPIENTS[key].describe(definitions)) for key in self.keys}
+
+
+class _Format(Field):
+    """The key `format` of a webhook, which stands for the parameter of that name. It follows `params` and `webhook`."""
+
+    keys = (FORMAT,)
+    holds_text = True
+
+    def read(self, entries: Mapping[str, Item], draft: Draft) -> None:
+        item = entries.get(FORMAT)
+        if item is None:
+            return
+        sets = [each for each in draft.children if each.tag == "instance_attributes"]
+        if "webhook" not in entries:
+            item.complain("only a webhook has a format")
+        elif fault := format_fault(item.value if isinstance(item.value, str) else ""):
+            item.complain(fault)
+        elif "params" in entries and isinstance(entries["params"].value, list):
+            item.complain("'format' cannot stand beside a list of sets in 'params'", "move it into one of the sets")
+        elif not sets:
+            PARAMS.read({"params": Item(Node({FORMAT: Node(item.value, item.place.line)}), item.place, [])}, draft)
+            draft.children.insert(0, draft.children.pop())
+        elif any(pair.attributes.get("name") == FORMAT for pair in sets[0].children):
+            item.complain("the format is also given in 'params'", "delete it there")
+        else:
+            sets[0].children.append(pair_draft(FORMAT, item))
+
+    def export(self, element: Element, usage: Usage, data: Data) -> None:
+        params = data.get("params")
+        if "webhook" not in data or not isinstance(params, dict) or params.get(FORMAT) not in FORMATS:
+            return
+        first = {"webhook": data.pop("webhook"), FORMAT: params.pop(FORMAT)}
+        rest = {key: value for key, value in data.items() if key != "params" or params}
+        data.clear()
+        data.update(first | rest)
+
+    def describe(self, tag: str, definitions: JsonSchema) -> JsonSchema:
+        return {FORMAT: {"enum": [*FORMATS, None]}}
 
 
 class _Alert(Kind):
@@ -88,5 +132,5 @@ class _Alert(Kind):
 
 ALERT = _Alert(
     "alert", *attributes("description path"), PARAMS, META, _SELECT,
-    Children("recipients", _RECIPIENT), _Shipped(), needs=["path|mail|webhook"],
+    Children("recipients", _RECIPIENT), _Shipped(), _Format(), needs=["path|mail|webhook"],
 )  # fmt: skip

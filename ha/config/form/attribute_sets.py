@@ -74,7 +74,7 @@ RULE = Kind("rule", Id(), *attributes("id-ref score score-attribute role"), need
 RULE.extend(_Conditions(RULE))
 
 
-class _SecretSource(Field):
+class SecretSource(Field):
     """`file` or `env` in place of a value."""
 
     keys = ("file", "env")
@@ -95,7 +95,7 @@ class _SecretSource(Field):
 
 
 _PAIR = Kind(
-    "nvpair", Id(), *attributes("id-ref name value"), _SecretSource(),
+    "nvpair", Id(), *attributes("id-ref name value"), SecretSource(),
     needs=["name"], id_words=["@name"], is_ordered=False,
 )  # fmt: skip
 

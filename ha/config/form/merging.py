@@ -35,6 +35,7 @@ from ha.config.form.resources import is_fence_device, read_fence_device, read_re
 from ha.config.form.updating import Updater
 from ha.config.form.vocabulary import NESTED_KEYS, PARTS, SECTIONS, Expectation, read_expectation
 from ha.config.remote_nodes import defined_nodes, is_connection
+from ha.lrm.model.alerts import STORED_WEBHOOK
 from ha.runner import secrets
 
 __all__ = ["Expectation", "Merged", "Secret", "add", "merge"]
@@ -176,19 +177,22 @@ def _secrets(drafts: Mapping[str, Draft], mistakes: list[Mistake]) -> Iterator[S
     for pair, parents in (each for section in drafts.values() for each in _with_parents(section)):
         if pair.secret is None:
             continue
-        resource, name = parents[-2].attributes.get("id", ""), pair.attributes.get("name", "")
+        is_webhook = pair.tag == "recipient"
+        owner, name = (parents[-1], STORED_WEBHOOK) if is_webhook else (parents[-2], pair.attributes.get("name", ""))
+        resource = owner.attributes.get("id", "")
         secret = replace(pair.secret, resource=resource, parameter=name)
         first = seen.setdefault((resource, name), secret)
-        if (parents[-2].tag, parents[-1].tag) != ("primitive", "instance_attributes"):
-            mistakes.append(
-                Mistake(pair.place, "only a parameter of a primitive resource or fence device can be a secret")
-            )
+        if not is_webhook and (owner.tag not in ("primitive", "alert") or parents[-1].tag != "instance_attributes"):
+            text = "only a parameter of a primitive resource, a fence device or an alert can be a secret"
+            mistakes.append(Mistake(pair.place, text))
         elif not (secrets.NAME.fullmatch(resource) and secrets.NAME.fullmatch(name)):
             mistakes.append(Mistake(pair.place, "a secret needs resource and parameter names in ASCII, without spaces"))
         elif not (secret.file or secret.env):
             mistakes.append(Mistake(pair.place, "the name of the file or environment variable is empty"))
         elif first is secret:
             yield secret
+        elif is_webhook:
+            mistakes.append(Mistake(pair.place, "an alert can have only one stored webhook", "write a second alert"))
         elif (first.file, first.env) != (secret.file, secret.env):
             mistakes.append(
                 Mistake(pair.place, f"the secret {quoted(name)} has another source on line {first.place.line}")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Finds mistakes in alerts that Pacemaker's tools and ours accept: a relative path, or an unusable recipient."""
+"""Finds mistakes in alerts that Pacemaker's tools and ours accept: a relative path, an unusable recipient or format."""
 
 from __future__ import annotations
 
@@ -7,6 +7,16 @@ from collections.abc import Iterator
 
 from ha.cib.language.element import Element
 from ha.config.alert_addresses import address_fault
+from ha.config.alert_parameters import (
+    FORMAT,
+    PARAMETERS,
+    PROXIES,
+    ROUTING_KEY,
+    format_fault,
+    proxy_fault,
+    webhook_fault,
+)
+from ha.config.spelling import nearest
 from ha.config.validation.finding import Finding
 from ha.config.validation.tree import label
 from ha.lrm.model.alerts import NO_EVENTS, SHIPPED_NAMES
@@ -19,6 +29,7 @@ def alert_findings(configuration: Element) -> Iterator[Finding]:
             yield Finding("error", "parameter-value", label(alert), "path", text, value=path)
         elif path in SHIPPED_NAMES:
             yield from _of_shipped(alert, SHIPPED_NAMES[path])
+            yield from _of_parameters(alert, SHIPPED_NAMES[path])
 
 
 def _of_shipped(alert: Element, agent: str) -> Iterator[Finding]:
@@ -32,3 +43,21 @@ def _of_shipped(alert: Element, agent: str) -> Iterator[Finding]:
     if [each.get("name") for each in alert.findall("select//*")] not in ([], [None, NO_EVENTS]):
         text = f"alert {name}: select has no effect, because {agent} reports problems and not single events"
         yield Finding("warning", "no-effect", name, "select", text)
+
+
+def _of_parameters(alert: Element, agent: str) -> Iterator[Finding]:
+    name, known = label(alert), PARAMETERS[agent]
+    pairs = alert.findall(".//instance_attributes/nvpair")
+    given = [(each.get("name", ""), each.get("value", "")) for each in pairs if each.get("name")]
+    for key, value in given:
+        if key not in known:
+            text = (
+                f"alert {name}: the agent {agent} has no parameter {key!r}, so it only becomes an environment variable"
+            )
+            remedy = f"its parameters are {', '.join(known)}"
+            yield Finding("warning", "parameter", name, key, text, nearest(key, known), remedy=remedy)
+        elif fault := format_fault(value) if key == FORMAT else proxy_fault(value) if key in PROXIES else "":
+            yield Finding("error", "parameter-value", name, key, f"alert {name}: {fault}")
+    is_complete = agent == "webhook" and not alert.findall(".//*[@id-ref]")
+    if is_complete and dict(given).get(FORMAT) == "pagerduty" and (fault := webhook_fault(dict(given))):
+        yield Finding("error", "parameter-value", name, ROUTING_KEY, f"alert {name}: {fault}")

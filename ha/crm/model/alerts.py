@@ -166,6 +166,11 @@ def call_of(agent: AlertAgent, event: AlertEvent, sequence: int) -> RunAlert:
     )  # fmt: skip
 
 
+def sample_call(agent: AlertAgent) -> RunAlert:
+    """Return a request that has the agent's settings, and no event."""
+    return call_of(agent, AlertEvent("test", 0, {}), 0)
+
+
 # Events --------------------------------------------------------------------------------------------------------------
 
 

@@ -6,20 +6,25 @@ full, further alerts are dropped and their number is logged.
 
 The reviews of the shipped agents have a second queue. At most one runs and one waits for each receiver, so a receiver
 that hangs takes one place, and gets its messages in order.
+
+The last outcome for each recipient is kept for lrmd's account, from which the status warns of an agent that fails.
 """
 
 from __future__ import annotations
 
 from collections import deque
 
+from ha.lrm.model.alerts import REVIEW_FAILED, settings_of
 from ha.lrm.model.execution import AgentResult, KillAgent, RunAlertAgent
-from ha.lrm.msg import RunAlert
-from ha.machine import Execute, Level, Outbox
+from ha.lrm.msg import AlertOutcome, RunAlert
+from ha.machine import Execute, Instant, Level, Outbox
 from ha.masking import RECIPIENT, mask_value
 
 MAX_PARALLEL = 4
 MAX_PARALLEL_REVIEWS = 8
 MAX_WAITING = 1_000
+MAX_OUTCOMES = 200
+MAX_REASON_LENGTH = 300
 MAX_TIMEOUT_MS = 24 * 3_600_000
 GUARD_MARGIN_MS = 5_000
 """If a runner has not finished this long after its agent's timeout, it is killed."""
@@ -35,6 +40,8 @@ class Alerts:
         self._waiting_reviews: dict[str, RunAlert] = {}
         self._running: dict[str, RunAlert] = {}
         self._dropped = 0
+        self._outcomes: dict[str, tuple[Instant, str]] = {}
+        """The time and the error of the last call, by its settings. The oldest is first."""
 
     def on_started(self, incarnation: str) -> None:
         self._incarnation = incarnation
@@ -71,19 +78,7 @@ class Alerts:
             self._running[job] = message
             timeout_ms = min(max(message.timeout_ms, 1), MAX_TIMEOUT_MS)
             self._outbox.arm_in(f"{ALERT_TIMER}{job}", timeout_ms + GUARD_MARGIN_MS)
-            self._outbox.emit(
-                Execute(
-                    f"alert {job}",
-                    RunAlertAgent(
-                        job=job,
-                        path=message.path,
-                        timeout_ms=timeout_ms,
-                        timestamp_format=message.timestamp_format,
-                        at_ms=message.at_ms,
-                        environment=message.environment,
-                    ),
-                )
-            )
+            self._outbox.emit(Execute(f"alert {job}", agent_request(message, job, timeout_ms)))
         if self._dropped and not self._waiting:
             self._outbox.log(
                 "warning", f"{self._dropped} calls of alert agents were dropped because the queue was full"
@@ -94,7 +89,19 @@ class Alerts:
         message = self._running.pop(job)
         self._outbox.disarm(f"{ALERT_TIMER}{job}")
         self._outbox.log(*_log_line(message, outcome))
+        self._keep_outcome(message, outcome)
         self._start_waiting()
+
+    def _keep_outcome(self, message: RunAlert, outcome: AgentResult) -> None:
+        self._outcomes.pop(settings := settings_of(message), None)
+        if _receiver(message) and outcome.status == "done" and outcome.rc in (0, REVIEW_FAILED):
+            return  # most reviews deliver nothing, and the agent records the outcome of those that do
+        self._outcomes[settings] = self._outbox.now, failure_of(outcome)[:MAX_REASON_LENGTH]
+        if len(self._outcomes) > MAX_OUTCOMES:
+            del self._outcomes[next(iter(self._outcomes))]
+
+    def outcomes(self, now: Instant) -> list[AlertOutcome]:
+        return [AlertOutcome(settings=key, age_ms=now - at, error=error) for key, (at, error) in self._outcomes.items()]
 
     def on_overdue(self, job: str) -> None:
         """Kill a runner that has not finished although its agent's timeout is long past."""
@@ -104,6 +111,20 @@ class Alerts:
         text = f"alert {alert}: killing its runner, which has not responded {GUARD_MARGIN_MS} ms after the timeout"
         self._outbox.log("error", text)
         self._outbox.emit(Execute(f"kill {job}", KillAgent(job=job)))
+
+
+def agent_request(message: RunAlert, job: str, timeout_ms: int) -> RunAlertAgent:
+    return RunAlertAgent(
+        job=job, path=message.path, timeout_ms=timeout_ms, timestamp_format=message.timestamp_format,
+        at_ms=message.at_ms, environment=message.environment, alert=message.alert, settings=settings_of(message),
+    )  # fmt: skip
+
+
+def failure_of(outcome: AgentResult) -> str:
+    """Return why an alert agent has failed, or ""."""
+    if outcome.status == "done" and outcome.rc == 0:
+        return ""
+    return outcome.exit_reason or outcome.output.rpartition("\n")[2] or f"the agent has exited with {outcome.rc}"
 
 
 def _receiver(message: RunAlert) -> str:

@@ -6,6 +6,8 @@ from __future__ import annotations
 import random
 from collections import deque
 
+from msgspec.structs import replace
+
 from ha.cib.model.stop_chain import StopOrder
 from ha.lrm.core.activities import activities
 from ha.lrm.core.adoption import Adoption
@@ -257,7 +259,7 @@ class ResourceManager:
 
     def account(self, serial: int, now: Instant) -> Account:
         """Return the recurring and the pending operations. It changes nothing."""
-        return account_of(serial, self._resources.queues.values(), now)
+        return replace(account_of(serial, self._resources.queues.values(), now), alerts=self._alerts.outcomes(now))
 
     def _history(self) -> History:
         results, running = self._resources.history()

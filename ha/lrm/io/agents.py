@@ -16,7 +16,7 @@ from ha.cib.io.read_once import newest_xml
 from ha.cib.language.checks import IN_OPERATION
 from ha.cib.model.stop_chain import StopOrder, stop_order
 from ha.lrm.io.agent_secrets import AgentSecrets
-from ha.lrm.io.alerts import ALERT_JOB_PREFIX, alert_job
+from ha.lrm.io.alerts import ALERT_JOB_PREFIX, alert_job, output_secrets
 from ha.lrm.io.cgroups import Cgroups
 from ha.lrm.io.checks import CheckAdapter
 from ha.lrm.io.drills import run_drill
@@ -304,7 +304,11 @@ class AgentAdapter:
 
     def _run_alert(self, operation: str, request: RunAlertAgent) -> None:
         title = f"ha-runner {self._loop.node} alert {request.path}"
-        job = alert_job(request, dict(self._around.environment), self._owner, title)
+        try:
+            job = alert_job(self._root, request, dict(self._around.environment), self._owner, title)
+        except secrets.SecretError as error:
+            self._fail(operation, codes.ERR_ARGS, "no secrets", str(error))
+            return
 
         def on_end(end: End) -> None:
             self._runners.drop(job.id)
@@ -337,7 +341,7 @@ class AgentAdapter:
         if not end.has_output:
             finish(set())
         elif action == "alert":
-            finish(self._secrets.known(job))  # an alert agent has no metadata
+            finish(output_secrets(job))  # an alert agent has no metadata
         else:
             self._secrets.find(job, finish)
 

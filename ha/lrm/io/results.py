@@ -50,6 +50,8 @@ def agent_result(agent_class: str, operation: str, end: End, secrets: Collection
 def _fate(agent_class: str, operation: str, end: End, stdout: str) -> tuple[int, str, str]:
     """Return the OCF code, the execution status and the default exit reason for the way in which a job ended."""
     match end.fate:
+        case "exited" if operation == "alert":  # an alert agent may use any code
+            return end.code, "done", ""
         case "exited":
             return ocf_code(agent_class, operation, end.code, stdout), "done", ""
         case "signalled":

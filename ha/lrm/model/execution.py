@@ -83,6 +83,8 @@ class RunAlertAgent(msgspec.Struct, frozen=True, kw_only=True):
     timestamp_format: str
     at_ms: int
     environment: dict[str, str]
+    alert: str = ""
+    settings: str = ""
 
 
 class RunCheck(msgspec.Struct, frozen=True, kw_only=True):

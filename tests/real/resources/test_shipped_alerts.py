@@ -27,7 +27,7 @@ def hook():
 @pytest.fixture(scope="module")
 def c(hook):
     with cluster.running(3) as running:
-        running.run("n1", "ha", "alert", "add", "pager", "--webhook", f"{hook.url}/in/{SECRET}")
+        running.run("n1", "ha", "alert", "add", "pager", "--webhook", f"{hook.url}/in/{SECRET}", "--secret")
         running.add_recorder("web")
         running.settle()
         yield running
@@ -56,13 +56,17 @@ def test_the_verbs(c, hook):
     ha(c, f"alert add other --webhook {hook.url}/{SECRET} --dry-run")
     listed = json.loads(ha(c, "alert list --output-as json"))["alerts"]
     assert [(each["agent"], *each["recipients"]) for each in listed] == [
-        ("webhook", f"{hook.url}/******"), ("/bin/true", "somebody"), ("mail", "root"),
+        ("webhook", "lrm://"), ("/bin/true", "somebody"), ("mail", "root"),
     ]  # fmt: skip
     assert ha(c, "alert test").count("sent a sample") == 3
     assert "TEST: a sample alert from n1" in (c.folder / "sendmail.mail").read_text()
     assert [each["state"] for each in take(hook, 1)] == ["test"]
     hook.refusals.append(403)
     assert "HTTP 403 Forbidden" in ha(c, "alert test pager", 1)
+    wait_for(lambda: "n1 cannot deliver alert pager" in ha(c, "status", node="n2"), "the warning")
+    ha(c, "alert test pager", node="n3")
+    take(hook, 1)
+    wait_for(lambda: "cannot deliver" not in ha(c, "status", node="n2"), "the end of the warning")
     assert "deleted alerts alert, team" in ha(c, "alert delete alert team")
     ha(c, "alert delete alert-recipient", 105)
 
@@ -76,8 +80,23 @@ def test_a_quick_recovery_reaches_a_receiver_that_was_down_for_a_moment(c, hook)
     assert [(each["state"], each["cause"]) for each in take(hook, 2)] == [("problem", cause), ("over", cause)]
     assert "HTTP 503" in ha(c, "log show --all-nodes")
     ha(c, "config history")
+    ha(c, "config export")
     ha(c, f"report {c.folder}/report.tar.gz")
     assert SECRET.encode() not in gzip.decompress((c.folder / "report.tar.gz").read_bytes())
+
+
+def test_a_failed_trial_sends_nothing_and_an_agent_that_fails_is_a_warning(c, hook):
+    ha(c, "alert add broken --path /bin/false")
+    ha(c, "resource create tried Dummy state=/dev/null/state --stopped")
+    ha(c, "resource try tried --no-validate", 1)
+    wait_for(lambda: "cannot deliver alert broken: the agent has exited with 1" in ha(c, "status"), "the warning")
+    wait_for(
+        lambda: '"on_trial":true' in "".join(each.read_text() for each in c.folder.glob("*/var/log/heartbeat/ha-log")),
+        "the log",
+    )
+    ha(c, "resource delete tried --yes")
+    ha(c, "alert delete broken")
+    assert hook.messages == []
 
 
 @pytest.fixture

@@ -26,6 +26,7 @@ class Receiver(socketserver.ThreadingTCPServer):
         """The path and the headers of each request to a webhook."""
         self.refusals: list[int] = []
         """A webhook answers its next requests with these codes."""
+        self.retry_after = ""
 
 
 class Webhook(http.server.BaseHTTPRequestHandler):
@@ -37,6 +38,8 @@ class Webhook(http.server.BaseHTTPRequestHandler):
             self.server.messages.append(message)
         self.send_response_only(code, f"for {self.path}")
         self.send_header("Location", self.path)
+        if self.server.retry_after:
+            self.send_header("Retry-After", self.server.retry_after)
         self.end_headers()
 
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Which messages follow from a series of reviews."""
 
+import copy
 import re
 import secrets
 
@@ -31,6 +32,7 @@ class Story:
 
     def __init__(self):
         self.words, self.ids_by_text = lambda: secrets.token_hex(8), {}
+        self.disabled, self.release = (), None
         self.now_ms, self.history, self.lines, self.sent = 1_700_000_000_000, History(), [], []
 
     def log(self, event):
@@ -52,8 +54,12 @@ class Story:
         """Review a status with these errors, and return the subjects of the new messages, with ids for texts."""
         self.now_ms += seconds * 1000
         states = dict.fromkeys(standby, "standby") | dict.fromkeys(lost, "offline")
-        nodes = tuple(NodeStatus(name, states.get(name, "online"), lost=name in lost) for name in ("n1", "n2", "n3"))
+        nodes = tuple(
+            NodeStatus(name, states.get(name, "online"), lost=name in lost, release=self.release)
+            for name in ("n1", "n2", "n3")
+        )
         resources = tuple(ResourceStatus(name, "started", (), running=int(name not in down)) for name in ("web", "db"))
+        resources = tuple(msgspec.structs.replace(each, wanted=int(each.id not in self.disabled)) for each in resources)
         resources += (ResourceStatus("app", "started", (), running=instances, wanted=3),)
         errors += (error("instances-missing", ["app"], ""),) if instances < 3 else ()
         errors += tuple(error("node-offline", [name], "") for name in lost)
@@ -242,3 +248,92 @@ def test_release_0_3_finds_its_keys_in_the_history(story):
     story.after(60, OVERDUE)
     (case,) = story.history.cases
     assert case.errors == case.mentioned == story.history.first_seen_ms.keys() == {"overdue by ", "monitor-overdue:web"}
+
+
+def test_a_new_dc_leaves_out_the_facts_of_an_earlier_incident(story):
+    story.lose("n3")  # only the DC of that time has logged the end of this recovery
+    story.log(logged.NodeFenced("n3"))
+    story.now_ms += 120_000
+    story.history.settled_ms = story.now_ms - 60_000
+    story.lose("n2")
+    story.log(logged.NodeFenced("n2"))
+    story.recover("web")
+    assert story.after(9, lost=["n2"]) == ["PROBLEM: n2 was lost", "OVER: n2 was lost (still offline: n2)"]
+    assert {each.effect for each in story.sent} == {"fenced: n2; started on n1: web; all resources run"}
+    assert story.sent[-1].duration_ms == 300
+
+
+def test_a_late_end_leaves_out_the_facts_of_a_later_incident(story):
+    story.lose("n2")
+    story.after(2, down=["db"])
+    story.after(30, down=["db"])
+    story.lose("n3")
+    story.log(logged.NodeFenced("n3"))
+    story.after(9)
+    assert [each.effect for each in story.sent if each.subject == "[lab] OVER: n2 was lost"] == ["all resources run"]
+
+
+def test_a_failure_is_not_repeated_after_its_resource_was_disabled_for_the_repair(story):
+    story.fail("web")
+    assert story.after(2, down=["web"]) == ["PROBLEM: monitor of web failed on n1"]
+    story.disabled = ["web"]
+    assert story.after(8) == ["OVER: monitor of web failed on n1"]
+    story.disabled = []
+    assert story.after(60) == []
+
+
+def test_a_failure_is_not_repeated_by_its_dc_after_another_has_ended_it(story):
+    story.fail("web")
+    story.after(2, down=["web"])
+    lines, story.lines = story.lines, []
+    assert story.after(60) == ["OVER: monitor of web failed on n1"]
+    story.lines = lines
+    assert story.after(60) == []
+
+
+def test_an_error_of_a_slow_recovery_is_no_second_problem(story):
+    story.fail("web")
+    story.after(2, down=["web"], planned=1)
+    for _ in range(12):
+        story.after(60, down=["db"], planned=1)
+    story.after(60)
+    assert [each.state for each in story.sent] == ["problem", "update", "over"]
+
+
+def test_a_failure_of_a_disabled_resource_is_not_reported_when_that_is_enabled(story):
+    story.disabled = ["web"]
+    story.fail("web")
+    assert story.after(9) == []
+    story.disabled = []
+    assert story.after(60) == []
+
+
+def test_a_failure_in_a_trial_is_not_reported_unless_it_leaves_the_resource_blocked(story):
+    story.log(logged.RecoveryResourceFailed(story.now_ms, "web", "stop", "n1", 100, on_trial=True))
+    blocked = error("resource-blocked", ["web"], "")
+    assert [story.after(2, blocked), story.after(60, blocked)] == [[], ["PROBLEM: resource-blocked:web"]]
+
+
+def test_the_other_side_ends_the_incident_of_a_sender_that_was_partitioned_and_fenced(story):
+    for _ in range(2):
+        story.after(60)
+        minority = copy.deepcopy(story)
+        minority.lose("n2", "n3")
+        minority.after(2, NO_QUORUM, quorum=False)
+        story.now_ms += 150
+        story.lose("n2")
+        story.recover("web")
+        story.after(9)
+        assert (minority.sent[-1].state, story.sent[-1].state) == ("problem", "over")
+        assert minority.sent[-1].incident == story.sent[-1].incident
+    assert len({each.incident for each in story.sent}) == 2
+
+
+def test_beside_release_0_3_an_incident_has_the_id_that_it_would_choose(story):
+    story.after(60)
+    story.release = "0.3.0"
+    story.fail("web")
+    story.after(2, down=["web"])
+    story.history.cases[0].incident = ""  # as that release stores it
+    story.after(60)
+    assert story.sent[0].incident == story.sent[1].incident

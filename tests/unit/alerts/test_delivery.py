@@ -1,12 +1,19 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """What reaches sendmail and a webhook, and how their failures are reported."""
 
+import email.utils
+import ssl
+import time
+
 import pytest
 from msgspec.structs import replace
 
 from ha.client.alerts import wording
-from ha.client.alerts.delivery import DeliveryError, post, send_mail
+from ha.client.alerts.mail import send_mail
+from ha.client.alerts.model import DeliveryError, Refused
+from ha.client.alerts.webhook import post
 from ha.config.alert_addresses import address_fault
+from ha.tls_client import verifying_context
 from tests.real.support.receivers import Hanging, Smtp, Webhook, install_sendmail, parsed_mail, receiving
 
 SAMPLE = wording.sample("lab", "n1", 0)
@@ -72,7 +79,7 @@ def test_failures_of_sendmail(tmp_path, monkeypatch, script, timeout_s, error):
 def test_a_webhook_gets_the_text_the_path_and_the_account():
     text = 'a "b" \\ \n\x00 ü", "state": "over'
     with receiving(Webhook) as hook:
-        post(replace(SAMPLE, text=text), f"http://me:p%40w@127.0.0.1:{hook.port}/ü%2F?a=b&c=d", 60)
+        post(replace(SAMPLE, text=text), f"http://me:p%40w@127.0.0.1:{hook.port}/ü%2F?a=b&c=d", {}, 60)
     [(path, headers)] = hook.requests
     assert [(each["text"], each["state"]) for each in hook.messages] == [(text, "test")]
     assert (path, headers["Authorization"]) == ("/%C3%BC%2F?a=b&c=d", "Basic bWU6cEB3")
@@ -85,7 +92,7 @@ def test_a_webhook_gets_the_text_the_path_and_the_account():
 def test_failures_of_a_webhook(handler, code, error):
     with receiving(handler) as hook, pytest.raises(DeliveryError, match=error):
         hook.refusals.append(code)
-        post(SAMPLE, f"{hook.url}/hush", 0.1 if handler is Hanging else 60)
+        post(SAMPLE, f"{hook.url}/hush", {}, 0.1 if handler is Hanging else 60)
 
 
 @pytest.mark.parametrize("address", [
@@ -95,3 +102,55 @@ def test_an_invalid_webhook_address_is_not_repeated(address):
     fault = address_fault("webhook", address)
     assert fault.startswith("invalid webhook address")
     assert "hush" not in fault
+
+
+def failure(code, retry_after=""):
+    with receiving(Webhook) as hook, pytest.raises(DeliveryError) as raised:
+        hook.refusals, hook.retry_after = [code], retry_after
+        post(SAMPLE, hook.url, {}, 60)
+    return raised.value
+
+
+@pytest.mark.parametrize(("code", "is_final"), [(301, True), (400, True), (410, True), (429, False), (503, False)])
+def test_which_answers_are_final(code, is_final):
+    assert isinstance(failure(code), Refused) == is_final
+
+
+@pytest.mark.parametrize(
+    ("header", "pause_s"), [("120", 120), ("1.5", 1.5), ("-1", 0), ("soon", 0), ("Sun, 06 Nov 1994 08:49:37 GMT", 0)]
+)
+def test_retry_after(header, pause_s):
+    assert failure(429, header).pause_s == pause_s
+
+
+def test_retry_after_a_date():
+    assert 3_000 < failure(503, email.utils.formatdate(time.time() + 3_600, usegmt=True)).pause_s <= 3_600
+
+
+@pytest.mark.parametrize(
+    ("exempt", "is_direct"), [("example.org, 127.0.0.0/8", True), ("127.0.0.1", True), ("10.0.0.0/8,::1/128", False)]
+)
+def test_a_network_in_no_proxy_is_reached_directly(monkeypatch, exempt, is_direct):
+    with receiving(Webhook) as hook, receiving(Webhook) as proxy:
+        monkeypatch.setenv("no_proxy", exempt)
+        monkeypatch.setenv("http_proxy", proxy.url)
+        post(SAMPLE, hook.url, {}, 60)
+    assert (len(hook.messages), len(proxy.messages)) == (is_direct, not is_direct)
+
+
+def test_a_socks_proxy_gets_no_http(monkeypatch):
+    with receiving(Webhook) as hook, receiving(Webhook) as proxy:
+        monkeypatch.setenv("no_proxy", "example.org")
+        monkeypatch.setenv("http_proxy", f"socks5://me:hush@127.0.0.1:{proxy.port}")
+        with pytest.raises(DeliveryError, match="SOCKS is not supported") as raised:
+            post(SAMPLE, hook.url, {}, 60)
+    assert hook.requests == proxy.requests == [] and "hush" not in str(raised.value)
+
+
+def test_tls_clients_verify_their_server_alike_under_the_defaults_of_python_3_13(monkeypatch):
+    strict = ssl.create_default_context()
+    strict.verify_flags |= ssl.VERIFY_X509_STRICT
+    monkeypatch.setattr(ssl, "create_default_context", lambda cafile: strict)
+    context = verifying_context()
+    assert (context.verify_mode, context.check_hostname) == (ssl.CERT_REQUIRED, True)
+    assert not context.verify_flags & ssl.VERIFY_X509_STRICT

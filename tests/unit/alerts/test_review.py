@@ -4,13 +4,19 @@
 import os
 
 import pytest
+from msgspec.structs import replace
 
 from ha import log_events as logged
-from ha.attrd.msg import UpdateAttribute, Updated
-from ha.client.alerts.delivery import DeliveryError
+from ha.attrd.msg import AwaitAttribute, UpdateAttribute, Updated
+from ha.client.alerts import review
+from ha.client.alerts.courier import MAX_PAUSE_MS, Courier
+from ha.client.alerts.model import DeliveryError, Refused
 from ha.client.alerts.review import LOOK_BACK_MS, MAX_UNSENT, RETRY_FOR_MS, Review
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.problems import warning
+from ha.client.source import alert_deliveries
+from ha.client.status.reading import read_status
 from ha.logd.model import text_line
 from ha.logd.msg import Record
 from tests.unit.fake_node import running_node
@@ -47,23 +53,33 @@ class Dc:
         os.utime(self.log, (self.clock.time(),) * 2)
         self.clock.sleep(pause_s)
 
-    def review(self, receiver="team/ops", since_ms=0):
+    def run(self, send, receiver="team/ops", since_ms=0, address="old", repeats=False):
+        courier = Courier(self.node.root, send, receiver, address, self.clock)
+        Review(self.node.root, receiver, self.clock).run(since_ms, courier, repeats=repeats)
+
+    @property
+    def failures(self):
+        return [
+            (each.node, each.error) for each in alert_deliveries.load(self.node.root, 60_000).values() if each.error
+        ]
+
+    def review(self, receiver="team/ops", **more):
         """Return the states of the messages that a review delivers."""
         known = len(self.received)
-        Review(self.node.root, receiver, self.clock).run(since_ms, self.received.append)
+        self.run(self.received.append, receiver, **more)
         return [each.state for each in self.received[known:]]
 
-    def refused_review(self, accepted=0):
+    def refused_review(self, accepted=0, pause_s=0):
         """Run a review whose receiver fails after some messages, and return the message that it refused."""
         offered = []
 
         def send(notice):
             offered.append(notice)
             if len(offered) > accepted:
-                raise DeliveryError("HTTP 503")
+                raise DeliveryError("HTTP 503", pause_s)
 
         with pytest.raises(DeliveryError):
-            Review(self.node.root, "team/ops", self.clock).run(0, send)
+            self.run(send)
         return offered[-1]
 
 
@@ -173,3 +189,83 @@ def test_an_unreadable_log_holds_up_no_message(dc, capfd):
     dc.log.mkdir()
     assert dc.review() == BOTH
     assert "the log cannot be read" in capfd.readouterr().err
+
+
+def test_a_message_that_is_refused_for_good_holds_up_no_other(dc, capfd):
+    def send(notice):
+        if notice.state == "problem":
+            raise Refused("HTTP 400")
+        assert dc.failures == [("n1", "HTTP 400")]
+        dc.received.append(notice)
+
+    dc.recover()
+    dc.run(send)
+    assert ([each.state for each in dc.received], dc.failures, dc.review()) == (["over"], [], [])
+    assert "discarding a message, because HTTP 400: " in capfd.readouterr().err
+
+
+@pytest.mark.parametrize(("asked_s", "waited_s"), [(300, 300), (1e30, MAX_PAUSE_MS // 1000)])
+def test_a_receiver_gets_the_pause_that_it_asks_for(dc, asked_s, waited_s):
+    dc.recover()
+    dc.refused_review(pause_s=asked_s)
+    dc.clock.sleep(waited_s - 1)
+    assert (dc.review(), dc.failures) == ([], [("n1", "HTTP 503")])
+    dc.clock.sleep(1)
+    assert (dc.review(), dc.failures) == (BOTH, [])
+
+
+def test_a_failure_lasts_without_messages_until_the_stored_webhook_changes(dc):
+    def refuse(notice):
+        raise Refused("HTTP 404")
+
+    dc.recover()
+    dc.run(refuse)
+    assert (dc.review(), dc.failures) == ([], [("n1", "HTTP 404")])
+    assert (dc.review(address="new"), dc.failures) == ([], [])
+
+
+def test_an_open_case_is_repeated_only_for_a_receiver_that_needs_it(dc):
+    dc.recover(pause_s=1)
+    assert [dc.review(repeats=True), dc.review(), dc.review(repeats=True)] == [["problem"], [], ["problem"]]
+    dc.clock.sleep(60)
+    assert [dc.review(repeats=True), dc.review(repeats=True)] == [["over"], []]
+    assert len({(each.incident, each.began_ms) for each in dc.received}) == 1
+
+
+def test_the_members_are_awaited_before_a_message_is_sent_but_cannot_prevent_it(dc):
+    def time_out(request):
+        if isinstance(request, AwaitAttribute):
+            sent_before.append(len(dc.received))
+            return Updated(request_id=request.request_id, rc=Exit.TIMEOUT)
+        return None
+
+    sent_before, dc.node.on_request = [], time_out
+    dc.recover()
+    assert (dc.review(), sent_before) == (BOTH, [0])
+
+
+def test_the_case_of_a_partition_without_quorum_is_ended_although_its_history_is_overwritten(dc, short_path):
+    dc.review()
+    of_majority, file = dict(dc.node.attributes), short_path / "cib.xml"
+    file.write_bytes(dc.node.cib.replace(b'have-quorum="1"', b'have-quorum="0"'))
+    dc.recover(pause_s=1)
+    assert dc.review() == ["problem"]
+    file.write_bytes(dc.node.cib)
+    dc.node.attributes |= of_majority
+    dc.log.unlink()
+    dc.clock.sleep(60)
+    assert [dc.review(), dc.review()] == [["over"], []]
+    assert dc.received[0].incident == dc.received[1].incident
+
+
+def test_a_warning_gets_its_end_although_release_0_3_has_rewritten_the_history(dc, monkeypatch):
+    problems = [replace(warning("link-down", ["eth1"], "eth1 is down"), check="readiness")]
+    monkeypatch.setattr(review, "read_status", lambda root: replace(read_status(root), problems=tuple(problems)))
+    dc.review()
+    dc.clock.sleep(600)
+    assert dc.review() == ["problem"]
+    del dc.node.attributes[min(key for key in dc.node.attributes if key[0] == review.HISTORY_NODE)]
+    problems.clear()
+    dc.review()
+    dc.clock.sleep(60)
+    assert dc.review() == ["over"] and dc.received[-1].incident == dc.received[0].incident

@@ -9,11 +9,15 @@ from types import SimpleNamespace
 
 import pytest
 
+from ha.client import changes
 from ha.client.alerts import configuration
 from ha.client.alerts.sample import Sample, send_samples
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.proposals import commit
+from ha.client.secrets import stored
+from ha.client.source import alert_deliveries
+from ha.client.source.cib import open_cib
 from ha.root import Root
 from ha.runner.model import End
 from tests.unit.fake_node import running_node
@@ -29,7 +33,10 @@ ALERTS = f"""<alerts>
 <meta_attributes id="off-m"><nvpair id="off-enabled" name="enabled" value="false"/></meta_attributes></alert>
 </alerts>"""
 CIB = (
-    cib().replace(b'<node id="n1"', b'<node id="7"').replace(b"</configuration>", f"{ALERTS}</configuration>".encode())
+    cib()
+    .replace(b'<node id="n1"', b'<node id="7"')
+    .replace(b'dc-uuid="n1"', b'dc-uuid="7"')
+    .replace(b"</configuration>", f"{ALERTS}</configuration>".encode())
 )
 
 
@@ -74,7 +81,7 @@ def test_a_dry_run_of_one_alert_runs_no_agent(node):
     ("end", "error"),
     [
         (End(fate="exited", code=1, stderr=b"trying\nlogin with hushhush refused\n"), "login with ****** refused"),
-        (End(fate="exited", code=1), "the agent has exited with 1"),
+        (End(fate="exited", code=22), "the agent has exited with 22"),
         (End(fate="timeout", exec_ms=30_000), "alert did not finish within 30000 ms"),
         (End(fate="not started", code=errno.EACCES), "cannot execute the agent: Permission denied"),
     ],
@@ -133,3 +140,67 @@ def test_an_alert_that_cannot_be_sent_is_added_with_a_warning(node, tmp_path):
     assert "install the agent" in warnings("/missing")
     node.earlier_release.add("n2")
     assert "upgrade n2" in warnings("webhook", HOOK)
+
+
+def test_the_outcome_of_a_sample_is_recorded_for_the_status(node):
+    for end, error in (End(fate="exited", code=75, stderr=b"HTTP 404"), "HTTP 404"), (End(fate="exited"), ""):
+        list(send_samples(node.root, ["pager"], run_job=Agents(end)))
+        assert [(each.node, each.error) for each in alert_deliveries.load(node.root, 60_000).values()] == [
+            ("n1", error)
+        ]
+
+
+@pytest.mark.parametrize("path", ["hook", "cert"])
+def test_a_word_in_the_address_does_not_garble_the_error_of_a_webhook(node, path):
+    commit(node.root, configuration.add(node.root, "new", "webhook", [f"https://example.org/{path}"]), wait=False)
+    error = "the webhook's certificate is not trusted"
+    (sample,) = send_samples(node.root, ["new"], run_job=Agents(End(fate="exited", code=75, stderr=error.encode())))
+    assert sample.error == error
+
+
+def test_stored_secrets_reach_only_the_agent(node):
+    recipients, params, secrets = configuration.split_secrets("webhook", [HOOK], {"routing_key": "hush-key-1"})
+    proposal = configuration.add(node.root, "new", "webhook", recipients, params=params, format="pagerduty")
+    assert "n1 lacks the stored secret webhook" in " ".join(proposal.warnings)
+    commit(node.root, proposal, wait=False)
+    assert "of new is not on this node" in next(send_samples(node.root, ["new"], run_job=Agents())).error
+    stored.store(node.root, [("new", *each) for each in secrets.items()])
+    agents = Agents(End(fate="exited", code=1, stderr=f"{HOOK} has no hush-key-1".encode()))
+    (sample,) = send_samples(node.root, ["new"], run_job=agents)
+    given = agents.jobs[0].environment
+    assert (given["CRM_alert_recipient"], given["routing_key"], given["format"]) == (HOOK, "hush-key-1", "pagerduty")
+    assert "hush" not in sample.recipient + sample.error + node.configuration.partition('id="new"')[2]
+
+
+def test_cibsecret_finds_the_webhook_and_the_parameters_of_an_alert(node):
+    def change(alert, name, value):
+        stored.set_parameter(open_cib(node.root, "test"), changes.current_cib(node.root), alert, name, value)
+        return stored.parameter_in(changes.current_cib(node.root), alert, name)
+
+    assert stored.parameter_in(changes.current_cib(node.root), "pager", "webhook") == HOOK
+    for alert, name in ("pager", "webhook"), ("pager", "routing_key"), ("own", "password"):
+        assert [change(alert, name, value) for value in ("lrm://", None, "lrm://")] == ["lrm://", "", "lrm://"]
+    assert "hushhush" not in node.configuration
+
+
+@pytest.mark.parametrize(("agent", "recipient", "name", "advice"), [
+    ("webhook", HOOK, "fromat", "did you mean"), ("mail", "root", "subject", "its parameters are from"),
+])  # fmt: skip
+def test_an_unknown_parameter_of_a_shipped_agent_gets_a_warning(node, agent, recipient, name, advice):
+    warning = configuration.add(node.root, "new", agent, [recipient], params={name: "hush"}).warnings[0]
+    assert f"no parameter '{name}'" in warning and advice in warning.lower() and "hush" not in warning
+    assert configuration.add(node.root, "new", "/bin/true", params={name: "x"}).warnings == ()
+
+
+@pytest.mark.parametrize(("params", "error"), [
+    ({"format": "pagerduty"}, "routing_key"), ({"format": "irc"}, "invalid format"),
+    ({"https_proxy": "socks5://proxy"}, "SOCKS"),
+])  # fmt: skip
+def test_a_webhook_that_could_never_be_called_is_refused(node, params, error):
+    with pytest.raises(ClientError, match=error):
+        configuration.add(node.root, "new", "webhook", [HOOK], params=params)
+
+
+def test_a_format_gets_a_warning_while_a_node_would_ignore_it(node):
+    node.earlier_release.add("n2")
+    assert "ignores the format" in configuration.add(node.root, "new", "webhook", [HOOK], format="ntfy").warnings[-1]

@@ -11,6 +11,7 @@ from ha.config.convert.extensions import remark_on_agents
 from ha.config.convert.model import Remarks
 from ha.config.form.export import export_data, export_text
 from ha.config.form.json_schema import json_schema
+from ha.config.form.merging import merge
 from ha.config.validation.alerts import alert_findings
 from ha.crm.model.alerts import read_alerts
 from ha.lrm.model.alerts import SHIPPED_PATHS
@@ -20,6 +21,8 @@ ALERTS = {
     "team": {"mail": ["ops@example.org", "root"], "params": {"from": "ha@example.org"}},
     "pager": {"webhook": "https://chat.example.org/in/hush"},
     "slow": {"webhook": {"value": "https://hush.example.org", "meta": {"timeout": "1min"}}},
+    "chat": {"webhook": "https://chat.example.org/hush", "format": "slack"},
+    "duty": {"webhook": "lrm://", "format": "pagerduty", "params": {"routing_key": "lrm://"}},
     "own": {"path": "/etc/ha.d/resource.d/alerts/mail", "recipients": ["root"]},
     "by-pcs": {"path": SHIPPED_PATHS["mail"], "recipients": ["root"]},
     "broken": {"path": SHIPPED_PATHS["mail"], "select": ["nodes"], "recipients": ["-x"]},
@@ -56,6 +59,20 @@ def test_only_the_shipped_agents_are_lost_under_pacemaker():
     ]
 
 
+def test_the_format_is_named_for_the_way_back_to_pacemaker():
+    remark_on_agents(applied("alerts: {a: {webhook: 'https://a/b', format: ntfy}}"), remarks := Remarks())
+    assert remarks.made[0].what.endswith("has no format ntfy")
+
+
+def test_a_webhook_and_a_key_from_files_are_stored_secrets():
+    text = "alerts: {duty: {webhook: {file: /url}, format: pagerduty, params: {routing_key: {env: KEY}}}}"
+    merged = merge(parse_form(text.encode(), "file"), CIB)
+    assert {(each.resource, each.parameter, each.file or each.env) for each in merged.secrets} == {
+        ("duty", "webhook", "/url"), ("duty", "routing_key", "KEY"),
+    }  # fmt: skip
+    assert xml(merged.configuration.find("alerts/alert")) == xml(CIB.find(".//alert[@id='duty']"))
+
+
 def test_a_plan_shows_the_agent_and_the_host():
     (pager,) = (each for each in differences(applied("alerts: {}"), CIB) if each.name == "pager")
     assert pager.details == ("agent: webhook", "recipient value: https://chat.example.org/******")
@@ -71,6 +88,10 @@ def test_an_unusable_recipient_and_a_selection_are_found():
     ("{mail: root, path: /a}", "'path' cannot stand beside 'mail'"), ("{mail: }", "missing key"),
     ("{webhook: a.example/hush}", "invalid webhook address"), ("{mail: 'https://a/hush'}", "invalid mail address"),
     ("'https://a/hush'", "expected settings"), ("{webhook:https://a/hush}", "expected settings"),
+    ("{mail: root, format: slack}", "only a webhook has a format"),
+    ("{webhook: 'https://a/hush', format: 'https://a/hush'}", "invalid format"),
+    ("{webhook: 'https://a/hush', format: ntfy, params: {format: slack}}", "also given in 'params'"),
+    ("{webhook: [{file: /a}, {file: /b}]}", "only one stored webhook"), ("{mail: {file: /a}}", "unknown key"),
     ("'webhook:\u00a0https://a/hush'", "U+00A0"),
 ])  # fmt: skip
 def test_mistakes_are_named_without_the_address(alert, error):

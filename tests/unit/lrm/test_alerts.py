@@ -12,8 +12,9 @@ import pytest
 from ha.lrm.core import build
 from ha.lrm.core.alerts import GUARD_MARGIN_MS, MAX_PARALLEL, MAX_WAITING
 from ha.lrm.io.alerts import alert_job, timestamp
+from ha.lrm.model.alerts import REVIEW_FAILED, settings_of
 from ha.lrm.model.execution import AgentResult, KillAgent, RunAlertAgent
-from ha.lrm.msg import RunAlert
+from ha.lrm.msg import Account, GetAccount, RunAlert
 from ha.machine import (
     Arm,
     Client,
@@ -26,9 +27,11 @@ from ha.machine import (
     Note,
     Received,
     Remote,
+    Send,
     Started,
     Wall,
 )
+from ha.root import Root
 from ha.runner.model import Adopted
 from tests.unit.lrm.world import order
 
@@ -181,7 +184,7 @@ def test_the_environment_is_clean_and_the_timestamp_cannot_be_overridden() -> No
         at_ms=AT_MS,
         environment={"debug": "1", "CRM_alert_kind": "node", "CRM_alert_timestamp": "forged"},
     )
-    job = alert_job(request, {"PATH": "/bin", "debug": "0"}, (1, 2), "title")
+    job = alert_job(Root(""), request, {"PATH": "/bin", "debug": "0"}, (1, 2), "title")
     told = {
         "kind": "node",
         "recipient": "",
@@ -205,3 +208,26 @@ def test_a_receiver_that_hangs_has_one_review_running_and_one_waiting_and_delays
     assert numbers(begun) == [0, 5]
     ended = Finished(next(iter(calls(begun))), AgentResult(rc=1, status="timeout", started_ms=2))
     assert numbers(machine.step(ended, 3)) == [4]
+
+
+def outcomes_after(machine: Machine, call: RunAlert, result: AgentResult) -> list[tuple[str, int, str]]:
+    (operation,) = calls(machine.step(Received(CRMD, call), 2))
+    machine.step(Finished(operation, result), 2)
+    sent = (each.message for each in machine.step(Received(CRMD, GetAccount(serial=1)), 7) if isinstance(each, Send))
+    (account,) = (each for each in sent if isinstance(each, Account))
+    return [(each.settings, each.age_ms, each.error) for each in account.alerts]
+
+
+def test_the_account_has_the_last_outcome_for_a_recipient() -> None:
+    settings, failed = settings_of(alert()), AgentResult(rc=1, output="dialling\nno carrier")
+    assert outcomes_after(lrm(), alert(1), failed) == [(settings, 5, "no carrier")]
+    assert outcomes_after(lrm(), alert(2), AgentResult(rc=0)) == [(settings, 5, "")]
+    assert settings not in (settings_of(alert(CRM_alert_recipient="boss")), settings_of(alert(debug="1")))
+
+
+@pytest.mark.parametrize("rc", [0, REVIEW_FAILED])
+def test_the_account_has_a_review_only_while_its_agent_cannot_run(rc: int) -> None:
+    machine, review = lrm(), alert(CRM_alert_receiver="pager/1")
+    lacking = AgentResult(rc=2, status="no secrets", exit_reason="no secret")
+    assert outcomes_after(machine, review, lacking) == [(settings_of(review), 5, "no secret")]
+    assert outcomes_after(machine, review, AgentResult(rc=rc)) == []

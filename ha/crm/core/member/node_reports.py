@@ -125,6 +125,7 @@ def report_of(asked: Collection[str], answers: Answers) -> NodeReport:
         silent=tuple(worker for worker in asked if worker not in answers),
         recurring=tuple(line for account in accounts for line in account.recurring),
         operations=tuple(line for account in accounts for line in account.operations),
+        alerts=tuple(each for account in accounts for each in account.alerts),
         remote_nodes=tuple(node for account in accounts for node in account.remote_nodes),
         peers=None if nodes is None else tuple(nodes.nodes),
         disks=next((answer for answer in answers.values() if isinstance(answer, tuple)), ()),

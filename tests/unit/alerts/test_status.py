@@ -1,0 +1,60 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The warning of the status about an alert that cannot be delivered."""
+
+import pytest
+
+from ha.client.source.alert_deliveries import Delivery
+from ha.client.source.member_reports import MemberReport
+from ha.client.status.alerts import UNCHECKED, delivery_findings
+from ha.client.status.observations import Observations
+from ha.crm.model.alerts import read_alerts, sample_call
+from ha.crm.msg import NodeReport, State
+from ha.lrm.model.alerts import settings_of
+from ha.lrm.msg import AlertOutcome
+from ha.pe.view import view_of
+from tests.unit.alerts.test_verbs import CIB, HOOK, MASKED
+
+NOW_MS = 1_000_000
+OWN, _, PAGER = (
+    settings_of(sample_call(each)) for each in read_alerts(view_of(CIB, 0).document.root.find(".//alerts"), 0)
+)
+
+
+def findings(deliveries, cib=CIB, **calls):
+    """`calls` has the settings, the time and the error of the last call on each node."""
+    reports = {}
+    for node, (settings, at_ms, error) in calls.items():
+        outcome = AlertOutcome(settings=settings, age_ms=NOW_MS - at_ms, error=error)
+        report = NodeReport(release="0.4.0", alerts=(outcome,))
+        reports[node] = MemberReport(node, State(request_id="", node=node, fsm="S_IDLE", dc="n1", report=report))
+    observed = Observations(node="n1", reports=reports, deliveries=deliveries, asked_at_ms=NOW_MS)
+    return list(delivery_findings(view_of(cib, 0), observed))
+
+
+def test_the_warning_names_the_alert_the_node_the_reason_and_the_remedy():
+    (found,) = findings({PAGER: Delivery("n2", 5, "no answer from https://me:hunter22@proxy/")})
+    assert found.id == "alert-undeliverable:pager"
+    assert found.text == f"n2 cannot deliver alert pager to {MASKED}: no answer from https://******@proxy/"
+    assert found.remedy.endswith("run on n2: ha alert test pager")
+
+
+@pytest.mark.parametrize(("old", "new"), [(HOOK.encode(), b"https://hooks.example.org/new"), (b'"pager"', b'"other"')])
+def test_it_ends_when_the_alert_is_changed_or_deleted(old, new):
+    assert findings({PAGER: Delivery("n2", 5, "HTTP 404")}, CIB.replace(old, new)) == []
+
+
+@pytest.mark.parametrize(("deliveries", "calls", "nodes"), [
+    ({}, {"n1": (OWN, 9, ""), "n2": (OWN, 5, "exit 1")}, ["n2"]),
+    ({OWN: Delivery("n1", 9)}, {"n2": (OWN, 5, "exit 1")}, []),
+    ({OWN: Delivery("n1", 1)}, {"n2": (OWN, 5, "exit 1")}, ["n2"]),
+    ({OWN: Delivery("n1", 5, "exit 1")}, {"n1": (OWN, 9, "")}, []),
+    ({OWN: Delivery("n1", 5, "exit 1")}, {"n1": (OWN, 1, ""), "n2": (OWN, 9, "")}, ["n1"]),
+    ({}, {"n1": (PAGER, 5, "no secret")}, ["n1"]),
+    ({}, {"n2": (PAGER, 5, "no secret")}, []),
+])  # fmt: skip
+def test_a_failed_call_counts_until_a_later_success_and_that_of_a_review_only_on_the_dc(deliveries, calls, nodes):
+    assert [each.text.split()[0] for each in findings(deliveries, **calls)] == nodes
+
+
+def test_without_attrd_the_deliveries_are_unchecked():
+    assert findings(None) == [UNCHECKED]
