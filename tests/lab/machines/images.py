@@ -217,6 +217,16 @@ def with_source(image: Image) -> Image:
     return with_wheels.extended(f"source{DEBIAN}", unpack, {"source.tar": source()})
 
 
+def ntfy() -> list[str]:
+    """Return the command that runs Debian 13's ntfy on this machine, with that version's libraries. 12 has none."""
+    script = f"""apt-get update && {INSTALL} libsqlite3-0 && cd /tmp && apt-get download ntfy && {CLEAN}
+dpkg --extract ntfy_*.deb ntfy && cp ntfy/usr/bin/ntfy /lab
+cp --dereference $(ldd /lab/ntfy | grep -o '/[^ ]*') /lab"""
+    folder = debian("13").extended("ntfy13", script).results
+    (loader,) = folder.glob("ld-*.so*")
+    return [str(loader), "--library-path", str(folder), str(folder / "ntfy")]
+
+
 def build_all() -> None:
     """Fill the cache with the images that the gate boots. The slowest layers are built side by side."""
     builds = [
@@ -231,6 +241,7 @@ def build_all() -> None:
         lambda: with_product(corosync()),
         lambda: with_product(quorum_device()),
         lambda: with_product(pacemaker_remote()),
+        ntfy,
     ]
     with ThreadPoolExecutor(3) as pool:
         for build in [pool.submit(each) for each in builds]:
