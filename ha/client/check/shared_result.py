@@ -118,7 +118,7 @@ def _is_threat(node: str, cluster: Cluster, found: Problem) -> bool:
             return code not in _ERRORS_IN_EVERY_STATUS
         case _, "fence-device-setting", (_, setting):
             return setting in _PROGRAM_PARAMETERS
-        case _, "alert", (_, topic):
+        case _, "alert", (_, topic, *_):
             return topic == node
         case _:
             return found.code in _THREATENING_WARNINGS
