@@ -28,6 +28,7 @@ from ha.client.source.cib import connect
 from ha.client.source.cluster_layer import node_settings
 from ha.client.source.idle import Stalled, await_idle
 from ha.client.source.workers import ask, require_running_cluster
+from ha.client.status.own_standby import STOPPING
 from ha.heartbeat.msg import GetNodes, Nodes
 from ha.ipc.client import NotConnected, listens
 from ha.pe.view import is_there
@@ -178,6 +179,8 @@ def stop_all_resources(
         editor = Editor(cib)
         ids = {each.name: each.id for each in editor.cluster.nodes}
         states = "".join(_standby_state(ids[each.node]) for each in proposal.transient)
+        for each in proposal.transient:
+            set_transient(root, each.node, STOPPING, "true")
         return commit(
             root, proposal, timeout_s=timeout_s, on_progress=on_progress,
             before=lambda: editor.write("modify", f"<status>{states}</status>", scope="status"),

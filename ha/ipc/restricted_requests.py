@@ -8,12 +8,14 @@ A user who may read the whole CIB gets everything but the reports of other nodes
 and trials and drills, which run an agent with the caller's parameters, or the caller's check.
 
 The cib applies the ACLs itself. As in Pacemaker, stonithd and attrd accept every request of a member of haclient.
+But attrd withholds the shared records, such as the forecast, which name every resource.
 """
 
 from __future__ import annotations
 
 from msgspec.structs import replace
 
+from ha.attrd.msg import Attribute, Attributes
 from ha.crm.msg import AddNode, Cleanup, FailResource, FollowDrill, FollowTrial, GetState, RemoveNode, State, TryChecks
 from ha.ipc.restrictions import Reach
 from ha.logd.msg import GetEvidence, GetLevels, Reopen, SetLevel
@@ -21,8 +23,6 @@ from ha.lrm.msg import GetMetadata, ListAgents
 from ha.machine import Message
 from ha.stonith.msg import DrillCheck, FencingStatus
 
-Detailed = State | FencingStatus
-"""The answers that `without_details` reduces."""
 _HIDDEN = "ACLs hide the details"
 _ASK_ROOT = "run as root: ha fencing status"
 _OPEN_REQUESTS: dict[str, tuple[type[Message], ...]] = {
@@ -52,9 +52,25 @@ def refusal(request: Message, reach: Reach) -> str:
     return ""
 
 
-def without_details(answer: Detailed) -> Detailed:
+def has_details(answer: Message) -> bool:
+    """Return True for the answers that `without_details` reduces."""
+    if isinstance(answer, Attributes):
+        return any(map(_is_shared_record, answer.attributes))
+    return isinstance(answer, State | FencingStatus)
+
+
+def without_details(answer: Message) -> Message:
     """Return an answer for a user who may read only a part of the CIB."""
-    return _without_resources(answer) if isinstance(answer, State) else _without_agent_output(answer)
+    if isinstance(answer, Attributes):
+        return replace(answer, attributes=[each for each in answer.attributes if not _is_shared_record(each)])
+    if isinstance(answer, State):
+        return _without_resources(answer)
+    return _without_agent_output(answer) if isinstance(answer, FencingStatus) else answer
+
+
+def _is_shared_record(attribute: Attribute) -> bool:
+    """Return True for an attribute of the whole cluster. It is stored under a name that no node can have."""
+    return attribute.node.startswith("#")
 
 
 def _without_resources(state: State) -> State:

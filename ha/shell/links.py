@@ -309,7 +309,7 @@ class Switchboard:
 
     def to_program(self, client: Client, message: Message) -> None:
         link = self.programs.get(client.serial)
-        if isinstance(message, restricted_requests.Detailed) and self._reach_of(client) == "part of the CIB":
+        if restricted_requests.has_details(message) and self._reach_of(client) == "part of the CIB":
             message = restricted_requests.without_details(message)
         if link is not None:
             link.send(message)

@@ -18,6 +18,7 @@ What runs in it:
   guarantees             checkers of the guarantees; `corosync_guarantees` and `fencing_guarantees` add more
   constraints            checkers of ordering and colocation constraints
   observing, truth, verdicts    what `ha status` would learn, what is really wrong, and the checker that compares them
+  survival, forking      the checker of readiness, which lets a copy of the cluster lose a node
 
 What drives it:
 

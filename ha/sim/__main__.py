@@ -29,6 +29,7 @@ from ha.sim.search import forks
 from ha.sim.search.failover import CASES, Case
 from ha.sim.search.steps import FAULTS
 from ha.sim.stack import CLUSTER_LAYERS, build_recorded, make_world, make_world_on, swarm_configuration
+from ha.sim.survival import Survival
 from ha.sim.swarm import Result
 
 EXIT_OK = 0
@@ -44,10 +45,15 @@ T = TypeVar("T")
 R = TypeVar("R")
 
 
-def run_seed(seed: int, layer: str = CLUSTER_LAYERS[0]) -> Result:
-    """Run one seed of the swarm. For speed, garbage is collected only afterwards: one run needs little memory."""
+def run_seed(seed: int, layer: str = CLUSTER_LAYERS[0], *, with_copies: bool = False) -> Result:
+    """Run one seed of the swarm. `with_copies` also tests readiness, which leaves the run as it is.
+
+    For speed, garbage is collected only afterwards: one run needs little memory.
+    """
     with paused_collector():
-        result = swarm_for(seed)(seed, make_world, swarm_configuration, layer).run()
+        run = swarm_for(seed)(seed, make_world, swarm_configuration, layer)
+        run.survival = Survival(run.world, seed) if with_copies else None
+        result = run.run()
         gc.collect(0)  # all that the run has allocated is still in the youngest generation
         return result
 
@@ -98,7 +104,7 @@ def _results(run: Callable[[T], R], chosen: Iterable[T], jobs: int) -> Iterator[
 def swarm(options: argparse.Namespace) -> int:
     begun = time.monotonic()
     failed: list[Result] = []
-    results = _results(partial(run_seed, layer=options.layer), options.seeds, options.jobs)
+    results = _results(partial(run_seed, layer=options.layer, with_copies=True), options.seeds, options.jobs)
     for number, result in enumerate(results, start=1):
         if not result.ok:
             failed.append(result)
@@ -129,7 +135,7 @@ def _layer_option(layer: str) -> str:
 
 
 def replay_seed(options: argparse.Namespace) -> int:
-    result = run_seed(options.seed, options.layer)
+    result = run_seed(options.seed, options.layer, with_copies=True)
     if result.ok:
         print(f"seed {result.seed} at commit {commit()}: ok, fingerprint {result.fingerprint}")
         return EXIT_OK

@@ -8,12 +8,14 @@ disk and `ha config check`.
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TypeVar
 
 from msgspec.structs import replace
 
-from ha.ccm.msg import GetMembership, GetRing, GetVoting, MembershipEvent, RingStatus, Voting
+from ha.ccm.msg import GetMembership, GetRing, GetVoting, MembershipEvent, RingStatus, View, Voting
 from ha.cib.msg import GetStorage, Storage
+from ha.client.forecast.settings import Settings, VoteQuorum, settings_of
 from ha.client.source.member_reports import reports_from
 from ha.client.status.corosync import Corosync
 from ha.client.status.disks import disk_problems, faults_of
@@ -25,10 +27,12 @@ from ha.heartbeat.msg import GetNodes, Nodes
 from ha.lrm.msg import Account, GetAccount
 from ha.machine import Client, Local, Message
 from ha.rmd.msg import GetWorkers, Workers
+from ha.sim import stack
 from ha.sim.node import Node
 from ha.sim.programs import ROOT_UID
 from ha.sim.rings.service import corosync_of
 from ha.sim.worker_files import recorded_faults
+from ha.sim.workers import Setup
 from ha.sim.world import World
 from ha.stonith.msg import FencingStatus, GetFencingStatus
 
@@ -56,6 +60,7 @@ def observe(world: World, node: Node, members: list[str]) -> Observations:
         dc=states.get(states[node.name].dc) if states else None,
         fencing=_ask(node, "stonithd", GetFencingStatus(request_id=""), FencingStatus),
         reports=reports,
+        read_settings=partial(_settings_on, world, node.name, members, view),
         causes=tuple(disk_problems(faults, view)),
         corosync=Corosync(_ask(node, "ccm", GetRing(), RingStatus), view) if _is_on_corosync(world) else None,
         has_tie_breaker=bool(world.options.get("tie_breaker")),
@@ -73,6 +78,14 @@ def _voting(world: World, node: Node) -> Voting | None:
     corosync = corosync_of(world)
     votes = corosync.votes_on(node.name) if "ccm" in node.processes else None
     return None if votes is None else voting(corosync.settings, votes)
+
+
+def _settings_on(world: World, node: str, members: list[str], view: View | None) -> Settings:
+    """Return what `ha.client.forecast.settings.live_settings` reads on a node."""
+    nodes, options = tuple(world.nodes), world.options
+    ha_cf = stack.settings(Setup(node=node, nodes=nodes, boot_id="", options=options))
+    corosync = VoteQuorum(stack.corosync_settings(nodes, options).two_node) if _is_on_corosync(world) else None
+    return settings_of(ha_cf, int(options.get("watchdog", 0)), corosync, tuple(members), view)
 
 
 def _state_with_report(world: World, node: Node) -> State | None:

@@ -36,6 +36,7 @@ from ha.sim.monitoring import Monitor, agent_monitors, await_monitors
 from ha.sim.plan import REPLICA, Plan, plan
 from ha.sim.programs import Program
 from ha.sim.rings.service import corosync_of
+from ha.sim.survival import Survival
 from ha.sim.verdicts import Verdicts
 from ha.sim.world import Violation, World
 from ha.stonith.core.device_tests import POWER_TEST_DELAY_MS, STAGGER_MS
@@ -95,6 +96,8 @@ class Swarm:
         self.resources = tuple(words[1] for words in primitives if not words[2].startswith(WITHOUT_AGENT))
         self.context = FaultContext(self.cluster, self.world.chance("faults"), self.resources)
         self.verdicts = Verdicts(self.world, self.plan.detection_ms)
+        self.survival: Survival | None = None
+        """If it is set, a copy of the cluster loses a node whenever the cluster has converged."""
         self.acknowledged: dict[str, str] = {}
         self._marks = 0
         self._lost: list[str] = []
@@ -448,8 +451,9 @@ class Swarm:
             await_monitors(self.world, self._monitors(self._cib()))
 
     def _check_health(self) -> None:
-        if self.configuration:
-            self.verdicts.expect_health(self.counted())
+        status = self.verdicts.expect_health(self.counted()) if self.configuration else None
+        if status is not None and self.survival is not None:
+            self.survival.check(status)
 
     def _monitors(self, cib: etree._Element) -> list[Monitor]:
         return agent_monitors(cib, self.world.nodes.values())

@@ -12,6 +12,7 @@ from functools import partial
 import pytest
 
 from ha.machine import Machine
+from ha.sim.forking import ForkError, in_fork
 from ha.sim.search import forks
 from ha.sim.search.failover import CASES
 from ha.sim.search.steps import FAULTS, Step, extra_faults
@@ -109,8 +110,8 @@ def test_idle_steps_and_repeated_faults_are_left_out() -> None:
 
 
 def test_a_fork_that_dies_is_an_error() -> None:
-    with pytest.raises(forks.ForkError, match="status -9"):
-        forks.in_fork(lambda: os.kill(os.getpid(), signal.SIGKILL))
+    with pytest.raises(ForkError, match="status -9"):
+        in_fork(lambda: os.kill(os.getpid(), signal.SIGKILL))
 
 
 @pytest.mark.parametrize(

@@ -6,14 +6,17 @@ from functools import partial
 import pytest
 from msgspec.structs import replace
 
+from ha.attrd.msg import UpdateAttribute, Updated
 from ha.client.status.verdict import concluded, judge
 from ha.lrm.msg import Account
 from ha.machine import Send
+from ha.sim.__main__ import run_seed
 from ha.sim.agents import Misbehaviour
 from ha.sim.cluster import Cluster
 from ha.sim.configuration import to_xml
 from ha.sim.power import SwitchFault
 from ha.sim.stack import make_world, swarm_configuration
+from ha.sim.survival import Survival
 from ha.sim.swarm import Swarm
 from ha.sim.verdicts import Verdicts
 from ha.sim.world import Violation
@@ -144,6 +147,47 @@ def test_the_swarm_finds_a_verdict_that_overlooks_faults():
         return swarm.run().failure
 
     assert any("is 'well'" in failure(seed) for seed in range(2, 12))
+
+
+def with_unfit_replica():
+    """Return a pair whose only replica may not be promoted."""
+    cluster, verdicts = watched()
+    lines = ["primitive db ocf:pacemaker:Stateful", "clone dbs db meta promotable=true"]
+    for node, score in (("n1", "10"), ("n2", "-INFINITY")):
+        cluster.ask(node, "attrd", UpdateAttribute(request_id=node, name="master-db", value=score), Updated)
+    cluster.configure(
+        "n1", to_xml([lines[0] + " op monitor interval=2s role=Promoted op monitor interval=3s", lines[1]])
+    )
+    cluster.run_until_idle()
+    return cluster, verdicts.status_on
+
+
+def test_a_copy_confirms_what_the_status_claims_about_each_loss():
+    cluster, status_on = with_unfit_replica()
+    status, survival = status_on(cluster.node("n2")), Survival(cluster.world, seed=4)
+    assert [each.id for each in status.problems] == ["no-failover:dbs"]
+    while len(survival.tested) < 2:
+        survival.check(status)
+
+
+def test_a_copy_refutes_a_verdict_without_readiness(monkeypatch):
+    monkeypatch.setattr("ha.client.status.losses.needs_forecast", lambda cluster: False)
+    cluster, status_on = with_unfit_replica()
+    with pytest.raises(Violation, match=r"is 'well' .* without n1 these stay down: db \(promoted\)"):
+        Survival(cluster.world, seed=4).check(status_on(cluster.node("n2")))
+
+
+def test_a_copy_refutes_a_false_alarm():
+    healthy, _ = watched()
+    cluster, status_on = with_unfit_replica()
+    with pytest.raises(Violation, match="all services survive the loss of n1"):
+        Survival(healthy.world, seed=4).check(status_on(cluster.node("n2")))
+
+
+@pytest.mark.parametrize("seed", [2, *(pytest.param(each, marks=pytest.mark.release) for each in range(3, 100))])
+def test_the_swarm_with_copies(seed):
+    """The gate has one seed. `make sim` tests readiness in all."""
+    assert run_seed(seed, with_copies=True).failure == ""
 
 
 def test_a_comparison_leaves_no_trace_in_the_run():

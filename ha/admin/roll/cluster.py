@@ -20,7 +20,7 @@ from ha.client.exit_codes import Exit
 from ha.client.forecast.baseline import settle
 from ha.client.problems import Problem
 from ha.client.proposals import commit, read_cluster
-from ha.client.rehearsal.absence import obstacles_to_absence
+from ha.client.rehearsal.absence import Absence, rehearse_absence
 from ha.client.rehearsal.source import read_source
 from ha.client.source.attributes import query
 from ha.client.source.idle import await_idle
@@ -65,14 +65,13 @@ class LiveCluster:
         hosts = (each for each in read_cluster(self._root).nodes if node_key(each.name) == node)
         return [resource.xml_id for host in hosts for resource in host.running]
 
-    def rehearse(self, names: Iterable[str]) -> dict[str, list[str]]:
-        """Return, for each of these nodes without which a service would stay down, the reasons."""
+    def rehearse(self, names: Iterable[str]) -> dict[str, Absence]:
+        """Return what the cluster would lack without each of these nodes that is online."""
         source = read_source(self._root, None)
         with ClientError.wrapping(CibError, Exit.DATA_ERROR, "the CIB cannot be used: "):
             baseline = settle(source.cib, source.settings, int(time.time()))
             online = {node_key(name): name for name in baseline.nodes}
-            found = {name: obstacles_to_absence(baseline, online[name]) for name in names if name in online}
-        return {name: reasons for name, reasons in found.items() if reasons}
+            return {name: rehearse_absence(baseline, online[name]) for name in names if name in online}
 
     def is_in_standby(self, node: str) -> bool:
         return any(each.name == "standby" and is_true(each.value) for each in nodes.attributes(self._root, node))

@@ -23,6 +23,8 @@ class Job(msgspec.Struct, frozen=True):
     """A line for the shell, which succeeds when the next node may follow."""
     timeout_s: float = 1800
     """For each step."""
+    assume_promotion: bool = False
+    """Go on even if it is not known whether another instance can be promoted."""
 
     @property
     def digest(self) -> str:

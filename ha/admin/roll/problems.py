@@ -49,9 +49,12 @@ def _marks(problem: Problem, nodes: Collection[str]) -> set[str]:
 
 
 def of_status(status: Status) -> Iterator[Problem]:
-    """Yield the problems apart from the roll itself. A change of the number of running instances is a new problem."""
+    """Yield the problems that can stop a roll. A change of the number of running instances is a new problem.
+
+    Warnings about readiness come and go with the roll's own steps, and it rehearses each node's absence itself.
+    """
     for each in status.problems:
-        if each.code != "roll-unfinished":
+        if each.code != "roll-unfinished" and each.check != "readiness":
             yield each  # as the rolled node reports it too
         if extent := status.extent_of(each):
             yield replace(each, subjects=(*each.subjects, extent))

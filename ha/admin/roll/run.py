@@ -13,7 +13,7 @@ from ha.admin.roll.cluster import LiveCluster
 from ha.admin.roll.handover import Handover
 from ha.admin.roll.hosts import Hosts
 from ha.admin.roll.job import Job, continued, pending
-from ha.admin.roll.steps import Event, Steps, describe_obstacles
+from ha.admin.roll.steps import Event, Steps, describe_obstacles, objection_to
 from ha.client.errors import ClientError, caused_by
 from ha.client.exit_codes import Exit
 from ha.client.source.roll_record import Record
@@ -54,10 +54,10 @@ class Roll:
         warnings = []
         if earlier is not None and earlier.job != job.digest and earlier.done:
             warnings.append(f"the unfinished roll had other arguments, so this one repeats {listed(earlier.done)}")
-        obstacles = {} if is_begun else self._cluster.rehearse(order)  # a node in standby would falsify the result
-        if obstacles and not job.in_place:
-            raise _refusal(describe_obstacles(obstacles))
-        warnings += [f"if a reload fails, {line}" for line in describe_obstacles(obstacles).splitlines()]
+        absences = {} if is_begun else self._cluster.rehearse(order)  # a node in standby would falsify the result
+        if not job.in_place and (objection := objection_to(absences, job)):
+            raise _unchanged(objection)
+        warnings += [f"if a reload fails, {line}" for line in describe_obstacles(absences)]
         warnings += self._cluster.disk_warnings(order) if job.reboot else []
         return RollPlan(job, record, tuple(order), self._successor_for(job, record, order, nodes), tuple(warnings))
 
@@ -100,5 +100,8 @@ class Roll:
 
 
 def _refusal(text: str, remedy: str = "") -> ClientError:
-    cause = ClientError(Exit.UNSAFE, text, remedy)
+    return _unchanged(ClientError(Exit.UNSAFE, text, remedy))
+
+
+def _unchanged(cause: ClientError) -> ClientError:
     return caused_by([cause], f"{cause}\nNothing was changed.")

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from typing import Literal
 
 from msgspec import Struct
@@ -19,6 +19,7 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.problems import Problem
 from ha.client.process.clock import Clock
+from ha.client.rehearsal.absence import Absence
 from ha.client.source.roll_record import NodeProgress, Record
 from ha.config.name_lists import listed
 from ha.masking import mask
@@ -26,6 +27,8 @@ from ha.masking import mask
 POLL_S = 1.0
 PROBLEM_GRACE_S = 20.0
 """How long a new problem may last in an idle cluster. An agent may set its promotion score only at its next monitor."""
+PROMOTION_GRACE_S = 120.0
+"""The same if the agents still have to choose an instance to promote, which can take them several monitors."""
 MAX_RECORDED_FAILURE = 300
 
 
@@ -37,9 +40,23 @@ class Event(Struct, frozen=True):
     kind: Literal["step", "output", "reboot", "done"] = "step"
 
 
-def describe_obstacles(obstacles: Mapping[str, Sequence[str]]) -> str:
-    """Return the result of `LiveCluster.rehearse`, with one line for each node."""
-    return "\n".join(f"a service would stay down without {node}: {'; '.join(why)}" for node, why in obstacles.items())
+def describe_obstacles(absences: Mapping[str, Absence]) -> list[str]:
+    """Return a line for each node without which a service would stay down."""
+    found = ((node, each.obstacles) for node, each in absences.items() if each.obstacles)
+    return [f"a service would stay down without {node}: {'; '.join(why)}" for node, why in found]
+
+
+def objection_to(absences: Mapping[str, Absence], job: Job) -> ClientError | None:
+    """Return why the job may not put one of these nodes into standby, or None."""
+    if lines := describe_obstacles(absences):
+        return ClientError(Exit.UNSAFE, "\n".join(lines))
+    unknown = {node: each.unknown for node, each in absences.items() if each.unknown}
+    if job.assume_promotion or not unknown:
+        return None
+    names = listed(name for each in unknown.values() for name in each)
+    text = f"it is not known whether {names} would be promoted without {listed(unknown)}"
+    remedy = "If the agent sets one only after the demotion, as mariadb does, add --assume-promotion."
+    return ClientError(Exit.UNSAFE, f"{text}: no other instance has a promotion score.\n", remedy)
 
 
 class Steps:
@@ -99,14 +116,16 @@ class Steps:
             raise ClientError(Exit.UNSAFE, f"not online: {listed(absent)}; no second node may leave")
         if self._job.in_place:
             return
-        if obstacles := cluster.rehearse([node]):
-            raise ClientError(Exit.UNSAFE, describe_obstacles(obstacles))
+        absences = cluster.rehearse([node])
+        if objection := objection_to(absences, self._job):
+            raise objection
         is_new = not cluster.is_in_standby(node)
         if is_new:
             active = cluster.active_on(node)
             self._report(Event(node, f"entering standby, which stops {listed(active) or 'nothing'} there"))
         cluster.begin_standby(node)
-        down = self._lasting(progress, cluster.outages)
+        grace_s = PROMOTION_GRACE_S if any(each.unknown for each in absences.values()) else PROBLEM_GRACE_S
+        down = self._lasting(progress, cluster.outages, grace_s)
         if failures := [*(f"{name} is still active on {node}" for name in cluster.active_on(node)), *down]:
             if is_new:
                 cluster.end_standby(node)
@@ -160,7 +179,9 @@ class Steps:
         own = self._hosts.errors_on(node) if node in self._cluster.online() else []
         return [*self._cluster.problems(), *self._cluster.outages(), *own]
 
-    def _lasting(self, progress: NodeProgress, read: Callable[[], list[Problem]]) -> list[str]:
+    def _lasting(
+        self, progress: NodeProgress, read: Callable[[], list[Problem]], grace_s: float = PROBLEM_GRACE_S
+    ) -> list[str]:
         """Wait until the cluster is idle, and return the new problems that do not end within the grace period."""
         self._cluster.await_idle(self._job.timeout_s)
 
@@ -168,7 +189,7 @@ class Steps:
             self._cluster.await_idle(self._job.timeout_s)
             return new_problems(progress, read(), self._cluster.nodes())
 
-        return wait_while(new, min(PROBLEM_GRACE_S, self._job.timeout_s), POLL_S, self._clock)
+        return wait_while(new, min(grace_s, self._job.timeout_s), POLL_S, self._clock)
 
     def _await(self, why_not: Callable[[float], str]) -> None:
         """Wait until `why_not`, which receives the time that is left, returns no reason."""

@@ -38,6 +38,7 @@ from ha.root import Root
 @click.option("--in-place", is_flag=True, help="Move no resource: for an upgrade of Heartbeat itself.")
 @click.option("--ready", metavar="COMMAND", help="Repeat this shell command on each node until it succeeds.")
 @click.option("--accept-problems", is_flag=True, help="Continue a roll that has stopped for a new problem.")
+@click.option("--assume-promotion", is_flag=True, help="Go on although no replica has a promotion score yet.")
 @click.option("--abandon", is_flag=True, help="Forget an unfinished roll, and do nothing else.")
 @click.option("--dry-run", is_flag=True, help="Check all nodes, print the steps, and change nothing.")
 @click.option("--yes", "-y", is_flag=True, help="Do not ask on a terminal before the roll begins.")
@@ -45,8 +46,8 @@ from ha.root import Root
 @click.argument("command", nargs=-1, metavar="[-- COMMAND...]")
 @root_option
 def roll(
-    reboot: bool, in_place: bool, ready: str | None, accept_problems: bool, abandon: bool, dry_run: bool,
-    yes: bool, timeout: float, command: tuple[str, ...], root: Root,
+    reboot: bool, in_place: bool, ready: str | None, accept_problems: bool, assume_promotion: bool, abandon: bool,
+    dry_run: bool, yes: bool, timeout: float, command: tuple[str, ...], root: Root,
 ) -> None:  # fmt: skip
     """Patch, reboot or upgrade one node after another, under running services.
 
@@ -59,14 +60,14 @@ def roll(
     """
     if reboot and in_place:
         raise click.UsageError("--in-place excludes --reboot, which would stop the resources on the node")
-    if abandon and (reboot or in_place or ready or accept_problems or command):
+    if abandon and (reboot or in_place or ready or accept_problems or assume_promotion or command):
         raise UsageError("--abandon only forgets an unfinished roll: ", "give it alone")
     if command and not command[0].strip():
         raise click.UsageError("COMMAND is empty, as from an unset shell variable")
     require_running_cluster("ha cluster roll")
     if haresources_mode(root):
         raise ClientError(Exit.UNIMPLEMENTED, "a roll needs the CRM", "with haresources, use hb_standby for each node")
-    job = Job(command, reboot, in_place, ready or "", timeout)
+    job = Job(command, reboot, in_place, ready or "", timeout, assume_promotion)
     cluster, shell = LiveCluster(root), Shell(root, root.node_name())
     hosts = Hosts(shell, timeout)
     cluster.online()  # on a machine without a cluster, this fails before the lock is created

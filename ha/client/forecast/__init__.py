@@ -2,7 +2,14 @@
 """The forecast: what the cluster would do if one of its nodes failed now. Nothing is changed.
 
 record        what the status shows of it
+stored        the whole forecast, as a shared record
+digest        whether a stored forecast fits the cluster
 background    keeps the stored forecast current, on the DC
+making        makes a forecast
+diagnosis     why a service would stay down
+variants      the cluster without one kind of obstacle
+suspensions   standby, maintenance and bans
+wording       the warnings
 
 The engine, which `ha rehearse` and the roll use too:
 

@@ -1,11 +1,73 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Keeps the stored forecast current."""
+"""Keeps the stored forecast current. toolsd calls `refresh` on the DC, in a process of low priority."""
 
 from __future__ import annotations
 
+import gc
+import hashlib
+import time
+from functools import partial
+
+from msgspec.structs import replace
+
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.client.forecast import stored
+from ha.client.forecast.digest import digest_of, is_at_rest, needs_forecast
+from ha.client.forecast.settings import live_settings
+from ha.client.source.cib import read_cib
+from ha.client.source.optional import fencing_status
+from ha.client.source.waits import dc_state
+from ha.ipc.client import NotConnected
+from ha.pe.io.collector import paused_collector
+from ha.pe.model.cluster import Cluster
+from ha.pe.model.document import CibError
+from ha.pe.view import view_of
 from ha.root import Root
+
+RETRY_S = 5
+INTERVAL_S = 300
+"""The results of fence device tests and the node's files change while the CIB does not."""
+
+
+class _Busy(Exception):
+    """The DC has work to do, which a rehearsal must not compete with."""
 
 
 def refresh(root: Root) -> int:
-    """Rehearse the loss of each node if that is due, and return the seconds until the next call. Only for the DC."""
-    return 3600
+    """Rehearse the loss of each node if that is due, and return the seconds until the next call. Raises ClientError."""
+    with (
+        ClientError.wrapping(CibError, Exit.DATA_ERROR, "the CIB cannot be rehearsed: "),
+        ClientError.wrapping(NotConnected, Exit.NOT_CONNECTED),
+    ):
+        cluster = view_of(read_cib(root, "ha"), int(time.time()))
+        if not (needs_forecast(cluster) and is_at_rest(cluster)):
+            return INTERVAL_S  # only a change of the CIB ends that
+        try:
+            expires_at_s = _current_forecast(root, cluster).expires_at_s
+        except _Busy:
+            return RETRY_S
+    return INTERVAL_S if expires_at_s is None else max(1, min(INTERVAL_S, expires_at_s - int(time.time())))
+
+
+def _current_forecast(root: Root, cluster: Cluster) -> stored.Forecast:
+    """Return the stored forecast, after replacing it if it does not fit."""
+    fencing = fencing_status(root)
+    digest, settings = digest_of(cluster, fencing), live_settings(root, cluster)
+    settings_digest = hashlib.sha256(repr(settings).encode()).hexdigest()[:16]
+    earlier = stored.load(root)
+    if earlier is not None and earlier.fits(digest, cluster.now) and earlier.settings_digest == settings_digest:
+        return earlier
+    from ha.client.forecast.making import make_forecast  # most calls end above
+
+    with paused_collector():
+        made = make_forecast(cluster, replace(settings, fencing=fencing), digest, partial(_between_losses, root))
+    stored.store(root, replace(made, settings_digest=settings_digest))
+    return made
+
+
+def _between_losses(root: Root) -> None:
+    gc.collect(0)  # all that the previous loss allocated is still in the youngest generation
+    state = dc_state(root)
+    if state is None or not state.idle:
+        raise _Busy

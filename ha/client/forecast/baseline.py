@@ -43,6 +43,13 @@ class Baseline(Struct, frozen=True):
     """The remote nodes that are online."""
     guest_hosts: dict[str, str] = {}
     """For each guest node and each node of a bundle, the node on which its machine or container runs."""
+    recheck_at_s: int | None = None
+    """The Unix time from which the scheduler may decide otherwise."""
+
+    @property
+    def promoted(self) -> frozenset[str]:
+        """The primitives that have a promoted instance."""
+        return frozenset(each.resource for each in self.resources if each.promoted)
 
     @property
     def machines(self) -> tuple[str, ...]:
@@ -80,8 +87,11 @@ def _complete_history(status: Element) -> None:
             entry.set("on_node", entry.get("on_node") or state.get("uname", ""))
 
 
-def settle(xml: bytes, settings: Settings, now_s: int) -> Baseline:
-    """Let the cluster do all that it has left to do. Raises CibError."""
+def settle(xml: bytes, settings: Settings, now_s: int, *, with_warnings: bool = True) -> Baseline:
+    """Let the cluster do all that it has left to do. Raises CibError.
+
+    `with_warnings` costs one more run of the scheduler, to explain the resources that do not run.
+    """
     cib = EditedCib(xml)
     durations = _durations(cib.status)
     configuration = read_configuration(configuration_of(cib), now_s)
@@ -93,7 +103,7 @@ def settle(xml: bytes, settings: Settings, now_s: int) -> Baseline:
     placements = end.census.placements
     enabled = [name for name, parts in instances_by_id(end.cluster).items() if not disabled(parts[0])]
     stopped = [name for name in enabled if not placements[name].nodes]
-    warnings = list(_stopped_warnings(cib, stopped, now_s))
+    warnings = list(_stopped_warnings(cib, stopped, now_s)) if with_warnings else []
     if not end.is_idle:
         text = f"even without a failure, the cluster is still busy after {MAX_TRANSITIONS} transitions"
         warnings.append(warning("never-idle", (), text))
@@ -106,6 +116,7 @@ def settle(xml: bytes, settings: Settings, now_s: int) -> Baseline:
         bool(enabled) and not any(each.nodes for each in placements.values()),
         tuple(node.name for node in online if node.is_remote),
         {name: host.name for name, launcher in launchers.items() if launcher for host in launcher.active},
+        end.cluster.recheck_by,
     )  # fmt: skip
 
 

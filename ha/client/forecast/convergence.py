@@ -3,26 +3,31 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Sequence
 from functools import cache
 from typing import NamedTuple
 
 from lxml import etree
+from msgspec.structs import replace
 
 from ha.cib.language.ids import derive_id
 from ha.client.fence_state.prediction import Fence, Fencer
-from ha.client.forecast.outcomes import Census, census
+from ha.client.forecast.model import Outcome, Placement
+from ha.client.forecast.outcomes import Census, census, compare
+from ha.client.forecast.record import DOWN
 from ha.client.forecast.timed_player import Durations, Elapsed, Performed, TimedPlayer, latest
-from ha.client.problems import Problem
+from ha.client.problems import Problem, warning
+from ha.config.name_lists import listed
 from ha.pe.core.engine import decide_on
-from ha.pe.core.instances.promotion import promotion_attribute
+from ha.pe.core.instances.promotion import promotion_attribute, promotion_score
 from ha.pe.core.reading import read
-from ha.pe.model.cluster import Cluster
+from ha.pe.model.cluster import Cluster, Node, Resource
 from ha.pe.simulate.edited_cib import EditedCib
 from ha.pe.view import is_there, primitives
 
 MAX_TRANSITIONS = 12
 ASSUMED_PROMOTION_SCORE = 5
+MAX_NAMED_CLONES = 3
 
 
 class Converged(NamedTuple):
@@ -37,6 +42,30 @@ class Converged(NamedTuple):
     scored: set[str]
     """The primitives that were given ASSUMED_PROMOTION_SCORE."""
     is_idle: bool
+    unscored: dict[str, list[str]] = {}
+    """For each primitive that nothing was promoted of: the nodes whose absent promotion scores were then assumed."""
+    without_scores: Census | None = None
+    """The state before that assumption, if it was made."""
+
+
+def outcomes_of(before: Sequence[Placement], end: Converged, lost: Collection[str], detection_ms: int) -> list[Outcome]:
+    """Return the outcomes of the affected primitives. Those that rest on an absent promotion score are unknown."""
+    outcomes = list(compare(before, end.census, end.performed, lost, detection_ms))
+    if end.without_scores is None:
+        return outcomes
+    found = {each.resource: each for each in outcomes}
+    reasons = {name: _unknown_promotion(name, nodes) for name, nodes in end.unscored.items()}
+    for each in compare(before, end.without_scores, (), lost, detection_ms):
+        hoped = found.get(each.resource)
+        if each.result in DOWN and hoped is not None and hoped.result not in DOWN:
+            own = [reasons[each.resource]] if each.resource in reasons else list(reasons.values())[:MAX_NAMED_CLONES]
+            found[each.resource] = replace(hoped, result="unknown", reasons=tuple(own), recovery=None)
+    return list(found.values())
+
+
+def _unknown_promotion(name: str, nodes: Collection[str]) -> Problem:
+    text = f"{name} has no promotion score on {listed(sorted(nodes))}; its agent may set one when none is promoted"
+    return warning("promotion-unknown", [name], text, "to find out, put the promoted instance's node into standby")
 
 
 class Simulator:
@@ -50,26 +79,35 @@ class Simulator:
     def converge(
         self, cib: EditedCib, lost: Collection[str] = (), wait_ms: int = 0,
         decide: Callable[[Cluster], bytes] = lambda cluster: decide_on(cluster).graph_xml,
+        promoted: Collection[str] = (),
     ) -> Converged:  # fmt: skip
         """Change `cib` as the cluster would, beginning after `wait_ms` of fencing. `decide` returns a graph.
 
-        Raises CibError.
+        `promoted` has the primitives that were promoted before. Some agents set a promotion score only when no
+        instance is promoted, so the cluster then goes on as if they did. Raises CibError.
         """
         performed: list[Performed] = []
         fences: dict[str, Fence | Problem] = {}
         scored: set[str] = set()
         start = Elapsed(wait_ms, wait_ms)
+        unscored: dict[str, list[str]] = {}
+        without_scores = None
         for _ in range(MAX_TRANSITIONS):
             cluster = read(cib.root, self.now_s)
             found = census(cluster)
             done = self._play(cib, cluster, decide(cluster), start, lost, fences)
             is_idle = all(each.operation == "notify" for each in done)  # a blocked action is announced every time
             if is_idle:
-                break
+                leaderless = {name for name, each in found.placements.items() if name in promoted and not each.promoted}
+                if not (assumed := _assume_late_scores(cib, cluster, leaderless - set(unscored))):
+                    break
+                unscored |= assumed
+                without_scores = without_scores or found
+                continue
             performed += done
             scored |= _assume_scores(cib, cluster, done)
             start = latest(each.end for each in done)
-        return Converged(cluster, found, performed, fences, scored, is_idle)
+        return Converged(cluster, found, performed, fences, scored, is_idle, unscored, without_scores)
 
     def _play(
         self, cib: EditedCib, cluster: Cluster, graph: bytes, start: Elapsed, lost: Collection[str],
@@ -94,11 +132,11 @@ class Simulator:
         )
         player.play()
         for connection in (each.resource for each in player.performed if each.operation == "connect"):
-            _ban(cib, connection, members)
+            ban(cib, connection, members)
         return player.performed
 
 
-def _ban(cib: EditedCib, resource: str, nodes: Collection[str]) -> None:
+def ban(cib: EditedCib, resource: str, nodes: Collection[str]) -> None:
     """Keep a resource off these nodes, as failed starts would."""
     configuration = cib.root.find("configuration")
     assert configuration is not None
@@ -117,8 +155,30 @@ def _assume_scores(cib: EditedCib, cluster: Cluster, performed: list[Performed])
         node = None if part.assigned is None else part.assigned.node
         if node is None or not part.top.promotable or (part.xml_id, node.name) not in started:
             continue
-        name = promotion_attribute(part.printable_id)
-        if name not in node.attributes:
-            cib.set_transient(cib.node_state(node.name), name, str(ASSUMED_PROMOTION_SCORE))
+        if _assume_score(cib, part, node):
             scored.add(part.xml_id)
     return scored
+
+
+def _assume_late_scores(cib: EditedCib, cluster: Cluster, names: Collection[str]) -> dict[str, list[str]]:
+    """Give a promotion score to the running instances of these primitives that have none. Return their nodes."""
+    found: dict[str, list[str]] = {}
+    for part in primitives(cluster.resources) if names else ():
+        for node in part.active if part.xml_id in names else ():
+            instance = part.parent if part.parent is not None and part.parent.is_group else part
+            is_absent = is_there(node) and not node.unclean and promotion_score(instance, node)[1]
+            if is_absent and _assume_score(cib, part, node):
+                found.setdefault(part.xml_id, []).append(node.name)
+    return found
+
+
+def _assume_score(cib: EditedCib, part: Resource, node: Node) -> bool:
+    """Set the promotion score of an instance on a node, unless it has one. Return True if it had none."""
+    launcher = node.remote.launcher if node.remote is not None else None
+    if launcher is not None and launcher.assigned and part.meta.get("container-attribute-target") == "host":
+        node = launcher.assigned.node
+    name = promotion_attribute(part.printable_id)
+    if name in node.attributes:
+        return False
+    cib.set_transient(cib.node_state(node.name), name, str(ASSUMED_PROMOTION_SCORE))
+    return True

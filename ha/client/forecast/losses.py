@@ -16,7 +16,7 @@ from ha.client.fence_state.prediction import Fence, Fencer
 from ha.client.forecast.quorum import Survivors
 from ha.client.forecast.settings import Settings
 from ha.client.forecast.takeover import Takeover, apply_verdict
-from ha.client.problems import Problem
+from ha.client.problems import Problem, error
 from ha.crm.core.takeover.verdict import WaitUntil
 from ha.crm.model.configuration import Configuration
 from ha.crm.model.priorities import weight_of
@@ -38,7 +38,7 @@ class Loss(Struct):
     """The time spent waiting for takeover-grace, or for the fencing that gives one of two nodes quorum."""
     fences: dict[str, Fence | Problem] = {}
     obstacles: list[Problem] = []
-    """Why resources are left on a lost node without fencing."""
+    """Why resources are left on a lost node without fencing, or why an arbiter gives no quorum."""
     notes: list[str] = []
     unnoticed: set[str] = set()
     """The lost remote nodes that the cluster still counts as online."""
@@ -82,6 +82,9 @@ class Membership:
             loss.detection_ms += settings.timing.tie_breaker_wait_ms
         if survivors.arbiter:
             loss.notes.append(f"half of the votes are left: {survivors.arbiter} grants quorum")
+        if refusal := survivors.refusal:
+            loss.notes.append(f"half of the votes are left, and {refusal}")
+            loss.obstacles.append(error("no-arbiter-vote", members, refusal, settings.tie_votes.remedy(members)))
         loss.has_quorum = survivors.have_quorum(is_fenced=False)
         must_fence = fences_for_quorum(configuration, len(settings.votes), is_quorate=loss.has_quorum)
         if must_fence and not (settings.has_tie_breaker or configuration.maintenance_mode):

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Asks the cluster layer's own quorum rules about the survivors of a loss.
 
-Only what other programs decide is assumed here: a tie-breaker grants quorum to the half that is left, and corosync
-gives its verdict by the votes, `two_node`, its quorum device or `auto_tie_breaker`.
+Only what other programs decide is assumed here: a tie-breaker grants quorum to the half that is left, unless the
+members know better, and corosync gives its verdict by the votes, `two_node`, its quorum device or `auto_tie_breaker`.
 """
 
 from __future__ import annotations
@@ -29,10 +29,21 @@ class Survivors:
         return f"{sum(votes[name] for name in self._members)} of {sum(votes.values())} votes left"
 
     @property
+    def is_half(self) -> bool:
+        """True if they have exactly half of the votes."""
+        return share_of_votes(self._members, self._settings.votes) == 0
+
+    @property
+    def refusal(self) -> str:
+        """Why the tie-breaker or quorum device would not vote for the survivors, if they need that. Otherwise ""."""
+        is_needed = self.is_half and self._settings.has_tie_breaker
+        return self._settings.tie_votes.refusal(self._members) if is_needed else ""
+
+    @property
     def arbiter(self) -> str:
         """What grants quorum to the survivors because they have half of the votes, or ""."""
         settings = self._settings
-        if share_of_votes(self._members, settings.votes) != 0:
+        if not self.is_half or self.refusal:
             return ""
         if settings.has_tie_breaker:
             return settings.arbiter

@@ -6,6 +6,7 @@ from __future__ import annotations
 from typing import Literal
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ha.client.problems import Problem
 
@@ -25,6 +26,9 @@ unknown    it needs the promotion of an instance whose agent has set no promotio
 
 DOWN: tuple[Result, ...] = ("stopped", "demoted", "blocked")
 """The results after which a resource does not serve."""
+
+NO_FAILOVER, SUSPENDED, NEEDS_NODE = "no-failover", "failover-suspended", "failover-needs-node"
+"""The codes of the warnings about a loss."""
 
 MAX_EFFECTS = 50
 """The most resources that are listed for the loss of one node."""
@@ -63,3 +67,7 @@ class NodeLoss(Struct, frozen=True):
     """The longest time until the last resource is back, by the timeouts. None if nothing has to be started."""
     is_current: bool = True
     """False if the cluster has changed since the rehearsal, and the next one is pending."""
+
+    def with_at_most(self, count: int) -> NodeLoss:
+        """Return the record that lists only the first `count` effects."""
+        return replace(self, effects=self.effects[:count], omitted=self.omitted + len(self.effects[count:]))

@@ -7,14 +7,18 @@ from msgspec import Struct
 
 from ha import node_config
 from ha.apphbd.daemon import read_settings as read_apphbd_settings
+from ha.ccm.msg import GetMembership, MembershipEvent, View
 from ha.cib.language.node_names import node_key
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.source.arbiter import Arbiter
+from ha.client.source.optional import try_ask
 from ha.config.timing_conditions import Timing
 from ha.corosync.io import conf
 from ha.crm.model import two_nodes
 from ha.directives import ConfigError
 from ha.heartbeat.model.ha_cf import HaCf, HaCfError
+from ha.pe.model.cluster import Cluster
 from ha.root import Root
 from ha.stonith.model.execution import FenceMetadata
 from ha.stonith.msg import FencingStatus
@@ -41,6 +45,8 @@ class Settings(Struct, frozen=True):
     """stonithd's device tests, watchdogs and sbd daemons. None without a running cluster."""
     fence_agents: dict[str, FenceMetadata] = {}
     """The metadata of the fence agents that are installed here."""
+    tie_votes: Arbiter = Arbiter()
+    """What the members know against the vote of the tie-breaker or quorum device."""
 
     @property
     def arbiter(self) -> str:
@@ -53,6 +59,11 @@ class Settings(Struct, frozen=True):
         return two_nodes.is_pair(self.votes, has_two_node_rule=has_rule, has_tie_breaker=self.has_tie_breaker)
 
 
+def live_settings(root: Root, cluster: Cluster) -> Settings:
+    """Return the settings in the files of a member of this cluster. Raises ClientError."""
+    return read_settings(root, tuple(each.name for each in cluster.nodes if each.online and not each.is_remote_kind))[0]
+
+
 def read_settings(root: Root | None, nodes: tuple[str, ...]) -> tuple[Settings, list[str]]:
     """Return the settings of the node `root`, or the defaults, and the assumptions."""
     if root is None:
@@ -63,18 +74,26 @@ def read_settings(root: Root | None, nodes: tuple[str, ...]) -> tuple[Settings, 
         corosync = _vote_quorum(root, ha_cf) if ha_cf.cluster_layer == "corosync" else None
     except (HaCfError, ConfigError) as error:
         raise ClientError(Exit.CONFIGURATION, f"cannot read this node's votes and times: {error}") from error
-    settings = settings_of(ha_cf, apphbd.watchdog_timeout_ms, corosync, nodes)
+    membership = try_ask(root, "ccm", GetMembership(), MembershipEvent)
+    view = None if membership is None else membership.view
+    settings = settings_of(ha_cf, apphbd.watchdog_timeout_ms, corosync, nodes, view)
     return settings, [f"{settings.arbiter} is reachable"] if settings.has_tie_breaker else []
 
 
-def settings_of(ha_cf: HaCf, watchdog_timeout_ms: int, corosync: VoteQuorum | None, nodes: tuple[str, ...]) -> Settings:
-    """Return the settings of a node with this ha.cf, in a cluster that also has `nodes`."""
+def settings_of(
+    ha_cf: HaCf, watchdog_timeout_ms: int, corosync: VoteQuorum | None, nodes: tuple[str, ...], view: View | None = None
+) -> Settings:
+    """Return the settings of a node with this ha.cf, in a cluster that also has `nodes`.
+
+    The votes in its `view` count first, because ha.cf does not follow when nodes are added or deleted.
+    """
     timing = Timing(
         deadtime_ms=ha_cf.deadtime_ms,
         tie_breaker_wait_ms=ha_cf.tie_breaker_wait_ms,
         watchdog_timeout_ms=watchdog_timeout_ms,
     )
-    votes = {name: ha_cf.weights.get(name, 1) for name in (*ha_cf.nodes, *map(node_key, nodes))}
+    live = {} if view is None else view.votes
+    votes = {name: ha_cf.weights.get(name, 1) for name in (*(live or ha_cf.nodes), *map(node_key, nodes))} | live
     return Settings(votes, timing, ha_cf.has_tie_breaker, corosync)
 
 

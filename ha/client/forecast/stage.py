@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from ha.cib.language.values import integer
 from ha.client.fence_state.prediction import Fence
 from ha.client.forecast.baseline import Baseline, configuration_of, fencer_of
-from ha.client.forecast.convergence import MAX_TRANSITIONS, Converged, Simulator
+from ha.client.forecast.convergence import MAX_TRANSITIONS, Converged, Simulator, outcomes_of
 from ha.client.forecast.losses import Loss, Membership
 from ha.client.forecast.model import Case, Outcome
 from ha.client.forecast.outcomes import Census, compare, instances_by_id, reasons_of, without_nodes
@@ -35,6 +35,7 @@ class LossStage:
     def __init__(self, baseline: Baseline) -> None:
         self._baseline = baseline
         self._positions = {each.resource: position for position, each in enumerate(baseline.resources)}
+        self._promoted = baseline.promoted
         self._idle = EditedCib(baseline.cib)
         self._configuration = read_configuration(configuration_of(self._idle), baseline.now_s)
         self._fencer = fencer_of(self._idle, baseline.settings, baseline.now_s)
@@ -55,7 +56,7 @@ class LossStage:
         loss = self._membership.lose(cib, members, survivors) if members else Loss(0, self._decided.quorate)
         for name in (node for node in case.nodes if node not in members):
             self._lose_remote_node(cib, name, members, loss)
-        end = self._simulator.converge(cib, case.nodes, loss.wait_ms)
+        end = self._simulator.converge(cib, case.nodes, loss.wait_ms, promoted=self._promoted)
         if loss.unnoticed:
             end = end._replace(census=without_nodes(end.census, loss.unnoticed))
         case = replace(case, has_quorum=loss.has_quorum, notes=tuple(loss.notes))
@@ -102,7 +103,7 @@ class LossStage:
         lost |= {guest for guest, host in self._baseline.guest_hosts.items() if host in lost}
         played = sorted(self._positions[name] for name in end.census.placements if name in self._positions)
         before = [self._baseline.resources[position] for position in played]
-        outcomes = list(compare(before, end.census, end.performed, lost, detection_ms))
+        outcomes = outcomes_of(before, end, lost, detection_ms)
         outcomes = [each for each in outcomes if case.kind == "fail" or each.resource not in case.nodes]  # connections
         outcomes = self._explained(outcomes, cib, lost, (*refusals.values(), *obstacles))
         notes = [*case.notes, *(f"{name} is fenced by {', '.join(fence.devices)}" for name, fence in fenced.items())]
@@ -150,7 +151,9 @@ def _reasons(
             return (*obstacles, error("peer-unfenced", sorted(lost), text, remedy))
     elif not cluster.quorate and cluster.no_quorum_policy != "ignore":
         text = f"the remaining nodes have no quorum (no-quorum-policy is {cluster.no_quorum_policy})"
-        return (*obstacles, error("no-quorum", (), text, f"add a node, or {arbiter} if half of the votes are left"))
+        is_explained = any(each.code == "no-arbiter-vote" for each in obstacles)
+        remedy = "" if is_explained else f"add a node, or {arbiter} if half of the votes are left"
+        return (*obstacles, error("no-quorum", (), text, remedy))
     if outcome.result == "blocked" and obstacles:
         return tuple(obstacles)
     if reasons := reasons_of(judged, parts, lost):

@@ -3,11 +3,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
 from ha.client.forecast.baseline import Baseline, fencer_of
-from ha.client.forecast.convergence import Simulator
-from ha.client.forecast.outcomes import compare, instances_by_id, reasons_of
+from ha.client.forecast.convergence import Simulator, outcomes_of
+from ha.client.forecast.outcomes import instances_by_id, reasons_of
 from ha.client.forecast.quorum import Survivors
 from ha.client.rehearsal.model import Outcome
+from ha.client.source.arbiter import Arbiter
 from ha.config.name_lists import listed
 from ha.pe.explain.recorded_run import judge
 from ha.pe.simulate.edited_cib import EditedCib
@@ -15,21 +21,36 @@ from ha.pe.simulate.edited_cib import EditedCib
 MAX_EXPLAINED = 10
 
 
-def obstacles_to_absence(baseline: Baseline, node: str) -> list[str]:
-    """Return a sentence for each reason why a service would stay down without this online node. Raises CibError."""
+class Absence(NamedTuple):
+    """What a cluster would lack without one node."""
+
+    obstacles: Sequence[str] = ()
+    """A sentence for each reason why a service would stay down."""
+    unknown: Sequence[str] = ()
+    """The primitives that need a promotion on a node on which their agent has set no promotion score."""
+
+
+def rehearse_absence(baseline: Baseline, node: str) -> Absence:
+    """Return what would happen without this online node. Raises CibError."""
     cib = EditedCib(baseline.cib)
     simulator = Simulator(fencer_of(cib, baseline.settings, baseline.now_s), baseline.durations, baseline.now_s)
     cib.set_transient(cib.node_state(node), "standby", "on")
-    end = simulator.converge(cib)
+    end = simulator.converge(cib, promoted=baseline.promoted)
     if left := [each.xml_id for host in end.cluster.nodes if host.name == node for each in host.running]:
-        return [f"the cluster cannot move {listed(left)} (unmanaged, in maintenance or blocked)"]
+        return Absence([f"the cluster cannot move {listed(left)} (unmanaged, in maintenance or blocked)"])
     if others := [name for name in baseline.nodes if name != node]:
-        survivors = Survivors(baseline.settings, others, [node])
+        settings = baseline.settings
+        if settings.corosync is None:  # a clean shutdown leaves no tie to break
+            settings = replace(settings, tie_votes=Arbiter())
+        survivors = Survivors(settings, others, [node])
         if not survivors.have_quorum(is_fenced=True) and end.cluster.no_quorum_policy not in ("ignore", "freeze"):
-            return [f"quorum would be lost, with {survivors.votes_left}"]
+            because = f": {survivors.refusal}" if survivors.refusal else ""
+            return Absence([f"quorum would be lost, with {survivors.votes_left}{because}"])
     absent = {node, *(guest for guest, host in baseline.guest_hosts.items() if host == node)}
-    down = [each for each in compare(baseline.resources, end.census, end.performed, absent, 0) if each.is_problem]
-    return _explained(down, cib, baseline.now_s, absent) if down else []
+    outcomes = outcomes_of(baseline.resources, end, absent, 0)
+    down = [each for each in outcomes if each.is_problem]
+    unknown = [each.resource for each in outcomes if each.result == "unknown" and each.resource in end.unscored]
+    return Absence(_explained(down, cib, baseline.now_s, absent) if down else (), unknown)
 
 
 def _explained(down: list[Outcome], cib: EditedCib, now_s: int, absent: set[str]) -> list[str]:

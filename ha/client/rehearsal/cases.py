@@ -64,10 +64,10 @@ class Stage(LossStage):
         for cib, decide in self._excerpts.around(part.xml_id) if self._use_excerpts else ():
             record_failure(cib, part, node)
             with contextlib.suppress(ConcernsOthers):
-                return cib, self._simulator.converge(cib, decide=decide)
+                return cib, self._simulator.converge(cib, decide=decide, promoted=self._promoted)
         cib = EditedCib(self._baseline.cib)
         record_failure(cib, part, node)
-        return cib, self._simulator.converge(cib)
+        return cib, self._simulator.converge(cib, promoted=self._promoted)
 
     def _unnoticed(self, case: Case) -> Case:
         old = self._baseline.resources[self._positions[case.resource]]

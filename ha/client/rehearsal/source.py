@@ -15,6 +15,7 @@ from ha.client.exit_codes import Exit
 from ha.client.forecast.baseline import rehearsable
 from ha.client.forecast.settings import Settings, read_settings
 from ha.client.rehearsal.fence_devices import fence_agents, fencing_of, fencing_status
+from ha.client.source.arbiter import read_arbiter
 from ha.client.source.cib import read_cib
 from ha.config.form.reading import Form
 from ha.config.form.vocabulary import Expectation
@@ -64,6 +65,8 @@ def read_source(root: Root, content: Form | bytes | None) -> Source:
     devices = fencing_of(cib)
     reported, unknown = fencing_status(root, devices, replaced) if is_live else (None, [])
     settings = replace(settings, fencing=reported, fence_agents=fence_agents(root, devices))
+    if is_live and settings.has_tie_breaker:
+        settings = replace(settings, tie_votes=read_arbiter(root, nodes))
     kinds = ("primitive", "group", "clone", "master", "bundle")
     ids = tuple(each.get("id", "") for part in cib.iterfind("configuration/resources") for each in part.iter(*kinds))
     defined = (node for part in cib.iterfind("configuration") for node in defined_nodes(part))

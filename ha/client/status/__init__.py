@@ -16,6 +16,7 @@ readiness    whether the next failover would work
 live_readiness  its part that the members report: `links`, `votes`, `newcomers` and failing checks
 accepted     the warnings that the operator has accepted
 node_checks  what each node's configuration check has found
+losses       what the loss of each node would do, from the forecast
 disks        disks that cannot be written, and what that costs the cluster
 actions      the actions that take long
 from_cib     the part that follows from the CIB alone, made of `cluster`, `nodes` and `resources`
@@ -23,6 +24,7 @@ instances    how many instances of a clone should run
 absent_peer  one of two nodes that waits for the other, and a newer configuration that was discarded
 survivor     one of two nodes whose lost peer is not fenced yet
 shutdowns    what keeps a node from finishing its shutdown
+own_standby  the remedy for a standby that a command has set
 local        problems that the CIB does not show: workers, long silences, restart loops
 haresources  the status of two nodes without a CRM
 """

@@ -3,10 +3,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 
 from msgspec import Struct
 
+from ha.client.forecast.settings import Settings
+from ha.client.forecast.stored import Forecast
 from ha.client.problems import Problem
 from ha.client.source.alert_deliveries import Delivery
 from ha.client.source.member_reports import MemberReport
@@ -49,3 +51,7 @@ class Observations(Struct, frozen=True, kw_only=True):
     """The records of the alerts' last deliveries. None if attrd has not answered."""
     asked_at_ms: int = 0
     """The Unix time at which the reports had arrived."""
+    forecast: Forecast | None = None
+    """The forecast that the DC has stored. It may not fit the CIB."""
+    read_settings: Callable[[], Settings] | None = None
+    """Returns this node's votes and times, for a rehearsal. None if losses are not to be checked, as for a CIB file."""

@@ -33,6 +33,9 @@ def readiness_of(status: Status, findings: Iterable[Finding], *, sees_all: bool 
     """
     if any(each.check in ("readiness", "fencing") or each.code in _NO_RECOVERY for each in status.problems):
         return "not-ready"
+    is_unfenced = any(each.code == "no-fencing" for each in status.problems)
+    if is_unfenced and any(each.survives is False for each in status.losses):
+        return "not-ready"  # that warning is all that two nodes without fencing get
     if not sees_all:
         return "unknown"
     # What a fenced node's absence costs is for the rehearsal to find: the others may well survive one more loss.

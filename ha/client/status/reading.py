@@ -6,6 +6,7 @@ from __future__ import annotations
 import time
 from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
 from msgspec.structs import replace
 
@@ -17,6 +18,8 @@ from ha.client.check import current_findings, shared_result
 from ha.client.errors import ClientError, SourceError
 from ha.client.exit_codes import Exit
 from ha.client.fence_state import history
+from ha.client.forecast import stored
+from ha.client.forecast.settings import live_settings
 from ha.client.problems import Problem
 from ha.client.source import alert_deliveries
 from ha.client.source.access import sees_whole_cib
@@ -149,6 +152,8 @@ def _observe(root: Root, cib: bytes, cluster: Cluster) -> Observations:
         causes=(*local.worker_problems(root, down), *disks, *(() if is_partial else _isolation(root, cluster, peers))),
         other_findings=findings,
         readiness=() if is_partial else (*_node_checks(root, cluster, reports, down, findings), *drilled),
+        forecast=None if is_partial or "attrd" in down else stored.load(root),
+        read_settings=partial(live_settings, root, cluster),
     )
 
 

@@ -30,10 +30,12 @@ from ha.client.status.accepted import set_aside
 from ha.client.status.actions import slow_actions, slow_stop_problems
 from ha.client.status.fenceability import fencing_findings
 from ha.client.status.from_cib import status_of
+from ha.client.status.losses import LossCheck
 from ha.client.status.members import member_findings
 from ha.client.status.model import Finding, Restarting, Status, Verdict
 from ha.client.status.monitors import monitor_findings
 from ha.client.status.observations import Observations
+from ha.client.status.own_standby import with_own_standbys
 from ha.client.status.readiness import NO_ANSWER, readiness_findings, readiness_of
 from ha.client.status.scheduling import run_scheduler, scheduler_problems
 from ha.client.status.stalls import stall_problems
@@ -64,6 +66,7 @@ def judge(cluster: Cluster, observed: Observations) -> Status:
     found += (*workers, *status.problems, *fencing)
     acceptances = acceptances_in(cluster.options.others(), cluster.now).values()
     readiness = list(_of_check("readiness", readiness_findings(cluster, observed)))
+    losses = LossCheck(cluster, observed)
     if observed.is_cib_partial:
         found.append(PARTIAL)
     else:
@@ -75,11 +78,15 @@ def judge(cluster: Cluster, observed: Observations) -> Status:
         found += _of_check("scheduler", scheduler_problems(run, status, is_settled=is_settled))
         found += _of_check("monitors", monitor_findings(run, observed, is_settled=is_settled))
     found += local.restart_problems(_restart_loops(status, observed))
-    status = concluded(status, (*found, *observed.other_findings, *readiness), acceptances)
+    outlook = losses.outlook(is_busy=status.is_busy)
+    readiness[:0] = _of_check("readiness", outlook.findings)
+    found = with_own_standbys(cluster, [*found, *observed.other_findings, *readiness])
+    status = concluded(replace(status, losses=outlook.losses), found, acceptances)
     if observed.is_cib_partial:  # another acceptance may name a hidden resource, whose warning only seems absent
         status = replace(status, accepted=tuple(each for each in status.accepted if each.problem is not None))
     sees_all = observed.node is not None and not observed.is_cib_partial
-    return replace(status, readiness=readiness_of(status, (*workers, *fencing, *readiness), sees_all=sees_all))
+    result = readiness_of(status, (*workers, *fencing, *readiness), sees_all=sees_all)
+    return replace(status, readiness="unknown" if result == "ready" and not outlook.is_known else result)
 
 
 def concluded(status: Status, findings: Sequence[Finding], acceptances: Iterable[Acceptance] = ()) -> Status:

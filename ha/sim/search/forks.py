@@ -3,28 +3,19 @@
 
 from __future__ import annotations
 
-import gc
-import os
-import pickle
-import traceback
 from collections import Counter
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import TypeVar
 
 from msgspec import Struct
 
+from ha.sim.forking import in_fork
 from ha.sim.search.failover import Case, Failover
 from ha.sim.search.steps import ExtraFault, Fault
 from ha.sim.swarm import MakeWorld, Result
 
-T = TypeVar("T")
 Choice = Callable[[Sequence[ExtraFault]], Sequence[ExtraFault]]
 """Returns those of a case's extra faults that are to be tried, in their order."""
-
-
-class ForkError(Exception):
-    """A forked run has ended without a result."""
 
 
 class NoSuchFault(LookupError):
@@ -113,28 +104,3 @@ def _find(extras: Sequence[ExtraFault], number: int, fault: Fault) -> ExtraFault
     if fault not in of_step:
         raise NoSuchFault(f"{fault} after step {number} would repeat another run: expected {' or '.join(of_step)}")
     return of_step[fault]
-
-
-def in_fork(action: Callable[[], T]) -> T:
-    """Call `action` in a copy of this process, and return its result. Raises ForkError if it gives none."""
-    reading, writing = os.pipe()
-    pid = os.fork()
-    if pid == 0:
-        status = 1
-        try:
-            os.close(reading)
-            gc.disable()  # a collection would touch, and thus copy, most of the parent's memory
-            with open(writing, "wb") as pipe:
-                pickle.dump(action(), pipe)
-            status = 0
-        except Exception:
-            traceback.print_exc()
-        finally:
-            os._exit(status)
-    os.close(writing)
-    with open(reading, "rb") as pipe:
-        data = pipe.read()
-    if code := os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]):
-        raise ForkError(f"a forked run has ended with status {code}, and without a result")
-    result: T = pickle.loads(data)
-    return result

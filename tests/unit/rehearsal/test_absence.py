@@ -6,11 +6,17 @@ from msgspec.structs import replace
 
 from ha.cib.language.options import ClusterOptions
 from ha.client.forecast.baseline import settle
-from ha.client.rehearsal.absence import obstacles_to_absence
+from ha.client.forecast.stage import LossStage
+from ha.client.rehearsal.absence import rehearse_absence
 from ha.client.rehearsal.source import read_source
 from ha.pe.simulate.edited_cib import EditedCib
 from ha.root import Root
+from tests.unit.forecast.clusters import REPLICATED, Idle
 from tests.unit.rehearsal.test_rehearsal import DUMMY, NOT_N3, NOW_S, ONLY_ON_N1, form_of, sections
+
+
+def obstacles_to_absence(baseline, node):
+    return list(rehearse_absence(baseline, node).obstacles)
 
 
 def baseline_of(folder, settings=None, **given):
@@ -51,3 +57,12 @@ def test_maintenance_keeps_a_service_on_its_node(short_path):
     cib.set_option(ClusterOptions.maintenance_mode.name, "true")
     (found,) = obstacles_to_absence(replace(baseline, cib=cib.text()), "n1")
     assert "cannot move" in found and "web" in found
+
+
+@pytest.mark.parametrize(("score", "obstacles", "unknown"), [("5", 0, []), (None, 0, ["db"]), ("-INFINITY", 2, [])])
+def test_an_absent_promotion_score_is_no_obstacle_but_unknown(short_path, score, obstacles, unknown):
+    cluster = Idle(short_path, **REPLICATED).set("n2", "master-db", score)
+    baseline = settle(cluster.cib.text(), cluster.settings, NOW_S)
+    absence = rehearse_absence(baseline, "n1")
+    assert (len(absence.obstacles), absence.unknown) == (obstacles, unknown)
+    assert LossStage(baseline).lose(("n1",)).is_problem == bool(obstacles)

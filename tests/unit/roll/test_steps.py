@@ -6,10 +6,11 @@ import random
 import string
 
 import pytest
+from msgspec.structs import replace
 
 from ha.admin.roll.job import Job
 from ha.admin.roll.run import Roll
-from ha.admin.roll.steps import Steps
+from ha.admin.roll.steps import PROMOTION_GRACE_S, Steps
 from ha.client.errors import ClientError
 from ha.client.problems import error
 from ha.client.source.roll_record import NodeProgress, Record, newest_record
@@ -93,6 +94,25 @@ def test_what_happens_during_a_command_is_noticed_before_the_next_reboot(event, 
     with pytest.raises(ClientError, match=message):
         world.roll(REBOOT)
     assert world.did("reboot") == rebooted
+
+
+def test_an_unknown_promotion_needs_the_option_that_the_refusal_names():
+    world = World()
+    world.unknown_promotions["n2"] = ["db"]
+    with pytest.raises(ClientError, match=r"(?s)whether db would be promoted without n2.*add --assume-promotion"):
+        world.roll(REBOOT)
+    assert world.log == []
+    world.roll(replace(REBOOT, assume_promotion=True))
+    assert world.did("reboot") == ORDER
+
+
+def test_the_standby_ends_if_an_assumed_promotion_does_not_come():
+    world = World()
+    world.unknown_promotions["n2"] = ["db"]
+    world.needed.add("n2")
+    with pytest.raises(ClientError, match="not taken over: "):
+        world.roll(replace(REBOOT, assume_promotion=True, timeout_s=600))
+    assert world.standby == set() and world.did("command") == [] and world.monotonic() >= PROMOTION_GRACE_S
 
 
 def test_a_service_that_starts_nowhere_else_gets_its_node_back():

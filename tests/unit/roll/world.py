@@ -8,6 +8,7 @@ from ha.admin.roll.run import Roll
 from ha.admin.roll.steps import Steps
 from ha.client.errors import ClientError
 from ha.client.problems import error, warning
+from ha.client.rehearsal.absence import Absence
 
 BOOT_S = 5
 
@@ -25,6 +26,7 @@ class World:
         self.state = {"record": None, "now": 0.0, "changes_left": -1}
         self.standby, self.stopped, self.up_at = set(), set(), dict.fromkeys(names, 0.0)
         self.boots, self.log, self.troubles, self.obstacles, self.needed = Counter(), [], [], {}, set()
+        self.unknown_promotions = {}
         self.on_command = lambda node: None
         self.lag = Counter()
         self.sentence = str
@@ -82,7 +84,7 @@ class World:
         return []
 
     def rehearse(self, names):
-        return {name: self.obstacles[name] for name in names if name in self.obstacles}
+        return {name: Absence(self.obstacles.get(name, ()), self.unknown_promotions.get(name, ())) for name in names}
 
     def is_in_standby(self, node):
         return node in self.standby

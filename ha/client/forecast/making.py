@@ -1,0 +1,100 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Makes the forecast of a cluster, in this process. It is pure, and expensive to import."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+
+from msgspec.structs import replace
+
+from ha.client.forecast.baseline import Baseline, rehearsable, settle
+from ha.client.forecast.diagnosis import Diagnoser, Diagnosis
+from ha.client.forecast.model import Outcome, Placement
+from ha.client.forecast.quorum import Survivors
+from ha.client.forecast.record import DOWN, MAX_EFFECTS, Effect, NodeLoss
+from ha.client.forecast.settings import Settings
+from ha.client.forecast.stored import Forecast
+from ha.client.forecast.wording import service_of, warnings_of
+from ha.client.problems import Problem
+from ha.config.name_lists import listed
+from ha.masking import mask
+from ha.pe.model.cluster import Cluster
+
+MAX_REASONS = 3
+"""For one effect."""
+DATE_SPEC_STEP_S = 900
+"""The scheduler does not know when a date_spec changes. In every time zone, an hour begins at a multiple of this."""
+
+
+def make_forecast(
+    cluster: Cluster, settings: Settings, digest: str, between_losses: Callable[[], None] = lambda: None
+) -> Forecast:
+    """Play the loss of each online node. Raises CibError, and what `between_losses` raises to cancel the work.
+
+    `cluster` is only read, and may have been scheduled.
+    """
+    baseline = settle(rehearsable(cluster.document.root).text(), settings, cluster.now, with_warnings=False)
+    diagnoser, diagnoses = Diagnoser(cluster, baseline), []
+    for node in baseline.machines:
+        between_losses()
+        diagnoses.append(diagnoser.diagnose(node))
+    before = {each.resource: each for each in baseline.resources}
+    return Forecast(
+        digest=digest,
+        expires_at_s=_expiry(cluster, baseline),
+        losses=tuple(_loss(each, before) for each in diagnoses),
+        warnings=tuple(map(_masked, warnings_of(diagnoses, before, diagnoser.suspensions, diagnoser.offline))),
+        unchecked=_unchecked(diagnoses, before),
+        ties={} if cluster.no_quorum_policy == "ignore" else _ties(baseline),
+    )
+
+
+def _expiry(cluster: Cluster, baseline: Baseline) -> int | None:
+    has_date_spec = cluster.document.root.find("configuration//date_spec") is not None
+    next_step_s = (cluster.now // DATE_SPEC_STEP_S + 1) * DATE_SPEC_STEP_S if has_date_spec else None
+    return min(filter(None, (baseline.recheck_at_s, next_step_s)), default=None)
+
+
+def _ties(baseline: Baseline) -> dict[str, tuple[str, ...]]:
+    nodes = baseline.nodes if baseline.settings.has_tie_breaker and len(baseline.nodes) > 1 else ()
+    others = {lost: tuple(name for name in nodes if name != lost) for lost in nodes}
+    return {lost: names for lost, names in others.items() if Survivors(baseline.settings, names, [lost]).is_half}
+
+
+def _loss(diagnosis: Diagnosis, before: Mapping[str, Placement]) -> NodeLoss:
+    case = diagnosis.case
+    effects = [_effect(each, before[each.resource], diagnosis) for each in case.outcomes]
+    effects.sort(key=lambda each: (not each.is_problem, each.result not in (*DOWN, "unknown")))
+    is_unknown = diagnosis.is_survived and any(each.result == "unknown" for each in effects)
+    loss = NodeLoss(
+        diagnosis.node, None if is_unknown else diagnosis.is_survived, tuple(effects),
+        notes=tuple(map(mask, case.notes)), recovery_ms=case.recovery.bound_ms if case.recovery else None,
+    )  # fmt: skip
+    return loss.with_at_most(MAX_EFFECTS)
+
+
+def _effect(outcome: Outcome, before: Placement, diagnosis: Diagnosis) -> Effect:
+    is_exempt = before.is_fence_device or outcome.resource in diagnosis.exempt
+    return Effect(
+        outcome.resource, outcome.result, service_of(before), outcome.after, outcome.promoted_after,
+        outcome.is_problem and outcome.result in DOWN and not is_exempt,
+        tuple(map(_masked, outcome.reasons[:MAX_REASONS])),
+    )  # fmt: skip
+
+
+def _unchecked(diagnoses: list[Diagnosis], before: Mapping[str, Placement]) -> tuple[str, ...]:
+    unknown = [
+        (service_of(before[each.resource]), diagnosis.node)
+        for diagnosis in diagnoses
+        for each in diagnosis.case.outcomes
+        if each.result == "unknown" and each.promoted_before
+    ]
+    if not unknown:
+        return ()
+    services, nodes = listed(name for name, _ in unknown), listed(node for _, node in unknown)
+    question = f"whether {services} would be promoted after the loss of {nodes}"
+    return (f"it is not known {question}, because no other instance has a promotion score",)
+
+
+def _masked(problem: Problem) -> Problem:
+    return replace(problem, text=mask(problem.text))

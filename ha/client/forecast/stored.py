@@ -1,0 +1,64 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The forecast as a shared record, which the DC stores and the status reads."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from ha.attrd.model import VALUE_LIMIT
+from ha.attrd.msg import Attributes, QueryAttributes
+from ha.client.forecast.record import NodeLoss
+from ha.client.problems import Problem
+from ha.client.source import shared_records
+from ha.client.source.optional import ANSWER_TIMEOUT_MS, try_ask
+from ha.ipc.client import Connection
+from ha.root import Root
+
+NODE, ATTRIBUTE = "#forecast", "#losses"
+
+
+class Forecast(Struct, frozen=True, kw_only=True):
+    """The consequences of the loss of each online node."""
+
+    digest: str
+    """Of the cluster that was rehearsed. See `ha.client.forecast.digest`."""
+    expires_at_s: int | None = None
+    """The Unix time from which a date rule or a failure-timeout may change the result."""
+    losses: tuple[NodeLoss, ...] = ()
+    warnings: tuple[Problem, ...] = ()
+    unchecked: tuple[str, ...] = ()
+    ties: dict[str, tuple[str, ...]] = {}
+    """For each loss that leaves half of the votes: the survivors, which the arbiter is assumed to grant quorum."""
+    settings_digest: str = ""
+    """Of the votes and times in the files of the node that has made it. Only the DC compares it."""
+
+    def fits(self, digest: str, now_s: int) -> bool:
+        """Return True if it holds for the cluster with this digest."""
+        return self.digest == digest and (self.expires_at_s is None or now_s < self.expires_at_s)
+
+
+def load(root: Root) -> Forecast | None:
+    """Return the stored forecast. None if there is none that this release can read, or attrd does not answer."""
+    answer = try_ask(root, "attrd", QueryAttributes(request_id="forecast", node=NODE, name=ATTRIBUTE), Attributes)
+    if answer is None or not answer.attributes:
+        return None
+    try:
+        return shared_records.decode(answer.attributes[0].value, Forecast)
+    except shared_records.DamagedRecord:
+        return None  # the status reports that the rehearsal is pending, and the DC replaces the record
+
+
+def store(root: Root, forecast: Forecast) -> None:
+    """Raises NotConnected, and SourceError if attrd refuses it."""
+    with Connection.open(root, "attrd", program="ha") as attrd:
+        shared_records.store(attrd, NODE, ATTRIBUTE, shortened(forecast), ANSWER_TIMEOUT_MS)
+
+
+def shortened(forecast: Forecast, limit: int = VALUE_LIMIT) -> Forecast:
+    """Return the forecast with as many effects as fit into an attribute of this length."""
+    most = max((len(loss.effects) for loss in forecast.losses), default=0)
+    while most and len(shared_records.encode(forecast)) > limit:
+        most //= 2
+        forecast = replace(forecast, losses=tuple(loss.with_at_most(most) for loss in forecast.losses))
+    return forecast

@@ -1,0 +1,118 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What the loss of each node would do, as a part of readiness. Pure functions.
+
+The DC's stored forecast is used if it fits the CIB. Otherwise a small cluster that is idle is rehearsed at once. In
+the remaining cases the earlier warnings stay, so that a recovery neither raises one nor interrupts one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from ha.client.forecast.digest import digest_of, has_steady_nodes, is_at_rest, needs_forecast
+from ha.client.forecast.record import NEEDS_NODE, NO_FAILOVER, SUSPENDED, NodeLoss
+from ha.client.forecast.stored import Forecast
+from ha.client.forecast.suspensions import suspensions_of
+from ha.client.problems import Problem, warning
+from ha.client.source.arbiter import arbiter_of
+from ha.client.status.model import Finding
+from ha.client.status.observations import Observations
+from ha.pe.model.cluster import Cluster
+from ha.pe.view import is_there, primitives
+
+SMALL = 100
+"""The most instances times nodes that the status rehearses itself."""
+PENDING = "the rehearsal of each node's loss is pending, because the cluster has changed; to run it now: ha rehearse"
+NOT_ON_DC = "the loss of each node was not rehearsed, because the DC runs an earlier release; to do it: ha rehearse"
+
+
+class Outlook(Struct, frozen=True):
+    """The part of a status that comes from the forecast."""
+
+    losses: tuple[NodeLoss, ...] = ()
+    findings: tuple[Finding, ...] = ()
+    is_known: bool = True
+    """False if the present cluster has not been rehearsed."""
+
+
+class LossCheck:
+    """Must be made before the cluster is scheduled, and is asked afterwards, when it is known whether it is idle."""
+
+    def __init__(self, cluster: Cluster, observed: Observations) -> None:
+        self._cluster, self._observed = cluster, observed
+        self._applies = observed.read_settings is not None and not observed.is_cib_partial and needs_forecast(cluster)
+        self._digest = digest_of(cluster, observed.fencing) if self._applies else ""
+        self._has_steady_nodes = has_steady_nodes(cluster)
+        self._is_at_rest = self._applies and is_at_rest(cluster)
+
+    def outlook(self, *, is_busy: bool) -> Outlook:
+        """Return the losses and their findings. `is_busy` means that the verdict already shows work in progress."""
+        cluster, stored = self._cluster, self._observed.forecast
+        if not self._applies:
+            return Outlook()
+        if stored is not None and stored.fits(self._digest, cluster.now):
+            return self._current(stored)
+        if is_busy or not self._has_steady_nodes:  # the status shows that already
+            return self._earlier()
+        if not (self._is_at_rest and _is_small(cluster)):
+            dc = self._observed.reports.get(cluster.dc.name) if cluster.dc else None
+            return self._earlier(NOT_ON_DC if dc is not None and _is_before_forecasts(dc.release) else PENDING)
+        try:
+            return self._current(self._rehearsed())
+        except Exception as failure:  # whatever goes wrong in a rehearsal, the operator needs the rest of the status
+            return self._earlier(f"the loss of each node could not be rehearsed: {type(failure).__name__}: {failure}")
+
+    def _rehearsed(self) -> Forecast:
+        from ha.client.forecast.making import make_forecast  # it would add a quarter to the imports of every status
+
+        assert self._observed.read_settings is not None
+        settings = replace(self._observed.read_settings(), fencing=self._observed.fencing)
+        return make_forecast(self._cluster, settings, self._digest)
+
+    def _current(self, forecast: Forecast) -> Outlook:
+        refused, warnings = self._refused_ties(forecast)
+        losses = tuple(refused.get(each.node, each) for each in forecast.losses)
+        return Outlook(losses, (*warnings, *forecast.warnings, *forecast.unchecked))
+
+    def _refused_ties(self, forecast: Forecast) -> tuple[dict[str, NodeLoss], list[Problem]]:
+        """Return the losses after which the arbiter would not vote as assumed, and the warnings that `votes` lacks."""
+        arbiter, losses, warnings = arbiter_of(self._observed.reports), {}, []
+        for lost, survivors in forecast.ties.items():
+            if refusal := arbiter.refusal(survivors):
+                losses[lost] = NodeLoss(lost, False, notes=(f"quorum is lost with half of the votes left: {refusal}",))
+                if all(each.text != refusal for each in arbiter.obstacles.values()):
+                    text = f"if {lost} fails, the cluster loses quorum: {refusal}"
+                    warnings.append(warning(NO_FAILOVER, [lost], text, arbiter.remedy(survivors)))
+        return losses, warnings
+
+    def _earlier(self, *sentences: str) -> Outlook:
+        stored = self._observed.forecast or Forecast(digest="")
+        online = {node.name for node in self._cluster.nodes if is_there(node)}
+        losses = tuple(replace(each, is_current=False) for each in stored.losses if each.node in online)
+        ties = self._refused_ties(stored)[1] if online.issuperset(stored.ties) else []
+        return Outlook(losses, (*ties, *_lasting(stored, self._cluster, online), *sentences), is_known=False)
+
+
+def _is_small(cluster: Cluster) -> bool:
+    return len(cluster.nodes) * sum(1 for _ in primitives(cluster.resources)) <= SMALL
+
+
+def _is_before_forecasts(release: str) -> bool:
+    return release.startswith(("0.1.", "0.2.", "0.3."))
+
+
+def _lasting(stored: Forecast, cluster: Cluster, online: set[str]) -> Iterator[Problem]:
+    """Yield the earlier warnings, except those whose cause has visibly ended."""
+    if not stored.warnings:
+        return
+    subjects = {
+        NO_FAILOVER: online | {each.xml_id for each in cluster.resources},
+        SUSPENDED: {each.subject for each in suspensions_of(cluster)},
+        NEEDS_NODE: {node.name for node in cluster.nodes} - online,
+    }
+    yield from (
+        each for each in stored.warnings if each.code not in subjects or each.subjects[0] in subjects[each.code]
+    )
