@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Follows the cluster's state for all clients together.
 
-It watches the CIB's generation in shared memory, and takes a cheap pulse of the workers once a second. The status is
-read when one of them changes. Neither shows the workers and monitors of other nodes, so the status is also read when
-it is too old for a client. It subscribes to nothing, so a frozen mgmtd fills no worker's queue. While no client is
-interested, it does nothing at all.
+It watches the CIB's generation in shared memory, and once a second takes a cheap pulse of the workers and of the
+background checks' records. The status is read when one of them changes. Neither shows the workers and monitors of other
+nodes, so the status is also read when it is too old for a client. It subscribes to nothing, so a frozen mgmtd fills no
+worker's queue. While no client is interested, it does nothing at all.
 """
 
 from __future__ import annotations

@@ -10,14 +10,17 @@ Nodes of other releases read the records too, so a record only gains fields, and
 from __future__ import annotations
 
 import base64
+import hashlib
 import zlib
 from typing import TypeVar
 
 import msgspec
 
-from ha.attrd.msg import UpdateAttribute
+from ha.attrd.msg import Attributes, QueryAttributes, UpdateAttribute
 from ha.client.source import attributes
+from ha.client.source.optional import try_ask
 from ha.ipc.client import Connection
+from ha.root import Root
 
 R = TypeVar("R")
 
@@ -45,3 +48,12 @@ def store(attrd: Connection, node: str, name: str, record: object, timeout_ms: i
         request_id=attrd.new_request_id(), node=node, name=name, value=encode(record), private=True
     )
     attributes.update(attrd, request, timeout_ms)
+
+
+def digest(root: Root, timeout_ms: int) -> str:
+    """Return a text that changes with any record that this node has, or "" if attrd does not answer."""
+    answer = try_ask(root, "attrd", QueryAttributes(request_id="records"), Attributes, timeout_ms)
+    if answer is None:
+        return ""
+    records = sorted(each for each in answer.attributes if "#" in (each.node[:1], each.name[:1]))
+    return hashlib.sha256(msgspec.json.encode(records)).hexdigest()

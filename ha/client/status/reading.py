@@ -21,7 +21,7 @@ from ha.client.fence_state import history
 from ha.client.forecast import stored
 from ha.client.forecast.settings import live_settings
 from ha.client.problems import Problem
-from ha.client.source import alert_deliveries
+from ha.client.source import alert_deliveries, shared_records
 from ha.client.source.access import sees_whole_cib
 from ha.client.source.cib import chosen_file, read_cib
 from ha.client.source.cluster_layer import is_corosync, node_settings, peer_addresses
@@ -101,7 +101,8 @@ def read_pulse(root: Root) -> Pulse:
     peers = tuple(Peer(line.node, line.kind, line.state, line.links) for line in lines)
     silences = [(line.long_silence is None, line.is_new) for line in lines]
     disks = _disk_faults(root, {}, asks_cib="cib" not in down and not haresources_mode(root))
-    inputs = down, manager, silences, disks, _corosync(root, down, PULSE_TIMEOUT_MS)
+    records = "" if "attrd" in down or haresources_mode(root) else shared_records.digest(root, PULSE_TIMEOUT_MS)
+    inputs = down, manager, silences, disks, records, _corosync(root, down, PULSE_TIMEOUT_MS)
     return Pulse(Links(root.node_name(), peers), inputs)
 
 
