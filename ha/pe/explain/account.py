@@ -31,6 +31,7 @@ _RULES = {
     "no sbd daemon": "no sbd daemon runs there, so the node could not be fenced",
     "target-role": "it is disabled (target-role)",
     "promotion score": "the promotion score that its agent gives the node",
+    "total for promotion": "its promotion score together with the clone's preferences for the node",
     "remote_connection_default": "a remote connection may run anywhere",
     GROUP_MEMBERS: "the members of its group run together",
 }

@@ -203,7 +203,7 @@ def _sort_by_promotion(clone: CloneBase) -> None:
             entry = clone.allowed.get(place.node.id)
             if entry is not None:
                 instance.promotion_priority = entry.score
-                _report_score(instance, entry.score, f"score of {clone.id}")
+                _report_score(instance, entry.score, "total for promotion")
     clone.children[:] = merge_sorted(clone.children, _compare)
     clone.updating_nodes = False
 
