@@ -19,6 +19,7 @@ from ha.mgmtd.playground.routes import playground_routes
 from ha.mgmtd.process import reporting_to_supervisor
 from ha.mgmtd.routes.configuration import configuration_routes
 from ha.mgmtd.routes.console import console_routes
+from ha.mgmtd.routes.drills import drill_routes
 from ha.mgmtd.routes.forms import form_routes
 from ha.mgmtd.routes.health import health_routes
 from ha.mgmtd.routes.history import history_routes
@@ -50,6 +51,7 @@ def create_app(node: Node, settings: Settings, tls: Tls | None = None) -> Litest
         verb_routes(changes),
         configuration_routes(node, changes),
         rehearsal_routes(node),
+        drill_routes(node),
     ]
     lifespan: list[Any] = [reporting_to_supervisor]
     if node.playground is not None:

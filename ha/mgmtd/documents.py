@@ -40,6 +40,7 @@ _NAME_FIELDS = frozenset({
     "id", "name", "node", "nodes", "dc", "resource", "resources", "parent", "promoted", "runs_on", "will_run_on",
     "from", "to", "target", "device", "levels", "lost", "subject", "agent", "state", "severity", "kind", "mode",
     "flags", "search", "outcome", "action", "connection_host", "container", "what", "module", "code", "subjects",
+    "service", "result", "readiness", "verdict", "check",
 })  # fmt: skip
 """Fields with names or fixed words. They are not masked, even if a weak password is a part of them."""
 _COMMAND_FIELDS = frozenset({"remedy", "commands"})
@@ -67,19 +68,19 @@ def _with_texts(value: object, convert: Callable[[str], object], field: str = ""
 def status(root: Root) -> tuple[Status, bytes]:
     """Return the status, and its JSON."""
     found = read_status(root)
-    return found, _encoded(root, found)
+    return found, encoded(root, found)
 
 
 def explain(root: Root, resource: str, node: str | None) -> bytes:
     """Return the JSON of `ha explain`."""
     _require_crm(root)
-    return _encoded(root, explanation.explain(root, resource, node))
+    return encoded(root, explanation.explain(root, resource, node))
 
 
 def dependency_graph(root: Root, resource: str) -> bytes:
     """Return the JSON of a resource's dependencies."""
     _require_crm(root)
-    return _encoded(root, dependencies(parse_own(read_cib(root, "mgmtd")), resource))
+    return encoded(root, dependencies(parse_own(read_cib(root, "mgmtd")), resource))
 
 
 def fencing(root: Root) -> bytes:
@@ -89,13 +90,13 @@ def fencing(root: Root) -> bytes:
     # The digest of a device's definition covers its password, so a viewer could test guesses with it.
     drills = [replace(drill, definition="") for drill in found.drills]
     readiness = fencing_document.as_document(replace(found, drills=drills))
-    return _encoded(root, {**readiness, "history": requests.history(root, program="mgmtd")})
+    return encoded(root, {**readiness, "history": requests.history(root, program="mgmtd")})
 
 
 def timeline(roots: Sequence[Root], since_s: int | None) -> bytes:
     """Return the JSON of `ha timeline`. With one root, the other members are asked for their logs."""
     found = read_timeline(roots, ask_members=len(roots) == 1, since_s=since_s)
-    return _encoded(roots[0], timeline_document.as_document(found))
+    return encoded(roots[0], timeline_document.as_document(found))
 
 
 def node(root: Root, name: str) -> bytes:
@@ -105,7 +106,7 @@ def node(root: Root, name: str) -> bytes:
     checked = [each for each in found.attributes if not is_counter(each.name, each.value)]
     secrets = secrets_in((each.name, each.value) for each in checked)
     shown = {each: replace(each, value=mask_value(each.name, each.value, (), secrets)) for each in checked}
-    return _encoded(root, replace(found, attributes=tuple(shown.get(each, each) for each in found.attributes)))
+    return encoded(root, replace(found, attributes=tuple(shown.get(each, each) for each in found.attributes)))
 
 
 def log(roots: Sequence[Root], wanted: Filter) -> bytes:
@@ -118,7 +119,8 @@ def _require_crm(root: Root) -> None:
         raise ClientError(Exit.UNIMPLEMENTED, "this route needs a CIB, and the cluster runs in haresources mode")
 
 
-def _encoded(root: Root, document: object) -> bytes:
+def encoded(root: Root, document: object) -> bytes:
+    """Return the JSON of a document, with the secrets of the present CIB masked."""
     gc.collect()  # the scheduler's model of the CIB is large and cyclic
     return msgspec.json.encode(masked(msgspec.to_builtins(document), _secrets(root)))
 

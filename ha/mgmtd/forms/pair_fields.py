@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterable
 from lxml.etree import _Element as Element
 from msgspec.structs import replace
 
-from ha.cib.language import checks
+from ha.cib.language import checks, preflight
 from ha.cib.language.device_parameters import DEVICE, Parameter
 from ha.cib.language.primitive_meta import PRIMITIVE_META
 from ha.client.editing.values import META, PARAMETERS
@@ -32,6 +32,11 @@ _CHECK = (
     Parameter("check-command", "string", "", "The name of a program in /etc/ha.d/check.d that must succeed"),
     Parameter("check-timeout", "duration", f"{checks.DEFAULT_TIMEOUT_MS // 1000}s", "How long one attempt may take"),
     Parameter("check-failures", "integer", str(checks.DEFAULT_FAILURES), "Failures in a row that fail the monitor"),
+)
+_PREFLIGHT = (
+    Parameter("preflight-command", "string", "", "The name of a program in /etc/ha.d/check.d that must succeed"),
+    Parameter("preflight-same", "string", "", "Files or folders that must be equal on all nodes, separated by spaces"),
+    Parameter("preflight-timeout", "duration", f"{preflight.DEFAULT_TIMEOUT_MS // 1000}s", "The program's time limit"),
 )
 _CLONE = (
     Parameter("clone-max", "integer", "", "Instances in the cluster: by default one for each node"),
@@ -84,6 +89,11 @@ def check_section() -> FormSection:
     about = "A test of readiness and health, beside the agent's monitor. Give at most one kind."
     kinds = [checks.ATTRIBUTES[kind] for kind in checks.KINDS]
     return FormSection("Check", _fields("meta.", _CHECK, "Advanced check settings", kinds), about, columns=3)
+
+
+def preflight_section() -> FormSection:
+    about = "What a drill also tests on each node that may run the resource. A change restarts nothing."
+    return FormSection("Preflight", _fields("meta.", _PREFLIGHT), about, columns=3)
 
 
 def clone_section(needs: str = "") -> FormSection:

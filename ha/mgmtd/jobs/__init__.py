@@ -10,4 +10,5 @@ changing   in mgmtd: lets one change write at a time
 work       in the child: does a job through `ha.client`
 proposing  in the child: plans a change
 reading    in the child: reads a resource's details and the history
+drilling   in the child: tests the fence devices, and drills a resource
 """

@@ -26,7 +26,7 @@ Name = Annotated[str | None, QueryParameter(max_length=255, pattern=r"^[^\x00-\x
 
 
 def form_routes(node: Node, changes: Changes) -> Router:
-    """Return /v1/forms and /v1/constraints. Forms are for admins: making one runs the agent for its metadata."""
+    """Return /v1/forms, /v1/options and /v1/constraints. Forms are for admins: making one runs an agent."""
     forms, lists = JobReader(node, "forms"), JobReader(node, "the constraints")
 
     @get(
@@ -54,4 +54,15 @@ def form_routes(node: Node, changes: Changes) -> Router:
         planner = "resource_changes:create" if kind in _WITH_AGENT else "constraint_forms:create"
         return await carry_out(changes, Operation(f"{_FORMS}.{planner}", kind, {"values": data.values}), mode)
 
-    return Router("/", route_handlers=[constraints, new, existing, create], opt=needs(Role.ADMIN))
+    @get("/v1/forms/options", summary="The form for the cluster options", responses=returns(WebForm))
+    async def options() -> Response[bytes]:
+        return await forms.answer(f"{_FORMS}.option_forms:form")
+
+    @post(
+        "/v1/options", status_code=200, summary="Set and remove cluster options", responses=CHANGE_ANSWERS,
+        dependencies=MODE,
+    )  # fmt: skip
+    async def set_options(mode: NamedDependency[Mode], data: JSONBody[FormValues]) -> Response[Change]:
+        return await carry_out(changes, Operation(f"{_FORMS}.option_forms:edit", "", {"values": data.values}), mode)
+
+    return Router("/", route_handlers=[constraints, new, existing, create, options, set_options], opt=needs(Role.ADMIN))

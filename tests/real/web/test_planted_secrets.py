@@ -85,6 +85,8 @@ def answers(cluster, token):
         ask("POST", "/v1/plan", " of a deletion", content="{resources: {}, constraints: []}")
         ask("POST", "/v1/plan", " of a mistake", may_fail=True, content=config.text.replace(":talker", ":nosuch"))
         ask("POST", "/v1/rehearse", content=changed)
+        ask("POST", "/v1/resources/named/drill")
+        ask("POST", "/v1/fencing/drill")
         for path, methods in ask("GET", "/openapi.json").json()["paths"].items():
             names = ("n2",) if "/nodes/" in path else RESOURCES if "get" in methods else RESOURCES[:1]
             pattern = path.replace("{collection}", "resources")

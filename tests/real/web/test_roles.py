@@ -48,6 +48,9 @@ ROUTES = {
     **{f"POST /v1/{kind}/{{name}}/edit": ("admin", 400) for kind in ("resources", "constraints")},
     **{f"{method} /v1/forms/new/{{kind}}": ("admin", 400) for method in ("GET", "POST")},
     "GET /v1/forms/edit/{collection}/{name}": ("admin", 400),
+    "GET /v1/forms/options": ("admin", 200),
+    "POST /v1/options": ("admin", 400),
+    **{f"POST /v1/{path}/drill": ("operator", 400) for path in ("fencing", "resources/{name}")},
     "GET /v1/constraints": ("viewer", 200),
     "GET /v1/playground": ("operator", 200),
     "POST /v1/playground/partition": ("operator", 400),
@@ -99,6 +102,7 @@ def test_the_menus_offer_the_verbs_that_the_role_may_use(mgmtd, tokens, role):
     with mgmtd.client(tokens[role]) as client:
         verbs = client.get("/v1/session").json()["verbs"]
     allowed = (route for route, (least, _) in ROUTES.items() if CALLERS.index(least) <= CALLERS.index(role))
+    allowed = (route for route in allowed if not route.endswith("/drill"))  # it has no plan, and is no verb
     offered = {f"POST /v1/{each['collection']}/{{name}}/{each['verb']}" for each in verbs}
     assert offered == {
         route for route in allowed if re.match(r"POST /v1/(resources|constraints|nodes|problems)/", route)

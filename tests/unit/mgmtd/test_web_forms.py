@@ -7,7 +7,7 @@ from ha.cib.language import checks
 from ha.client.changes import current_cib
 from ha.client.errors import ClientError
 from ha.client.proposals import commit
-from ha.mgmtd.forms import constraint_forms, resource_changes, resource_forms
+from ha.mgmtd.forms import constraint_forms, option_forms, resource_changes, resource_forms
 from ha.mgmtd.forms.model import FieldError
 from ha.root import Root
 
@@ -197,3 +197,38 @@ def test_an_edit_of_a_constraint_keeps_its_rules_sets_and_other_attributes(root)
     for values, reason in (({"score": "much"}, "field score"), ({"score": ""}, "required"), ({"rsc": "web"}, "itself")):
         with pytest.raises(ClientError, match=reason):
             constraint_forms.edit(root, "near", values)
+
+
+def test_cluster_options_are_set_shown_and_removed(root):
+    def shown():
+        return {
+            key: each.value for key, each in option_forms.form(root, current_cib(root)).fields.items() if each.value
+        }
+
+    commit(root, option_forms.edit(root, "", {"maintenance-mode": "true", "fencing-drill-interval": "2h"}))
+    assert shown() == {"maintenance-mode": "true", "fencing-drill-interval": "2h"}
+    commit(root, option_forms.edit(root, "", {"maintenance-mode": ""}))
+    assert shown() == {"fencing-drill-interval": "2h"}
+
+
+@pytest.mark.parametrize("key", ["fencing-drill-interval", "no-quorum-policy", "dc-version", "nosuch"])
+def test_a_wrong_cluster_option_is_refused_at_its_field(root, key):
+    with pytest.raises(FieldError) as refusal:
+        option_forms.edit(root, "", {key: "soon"})
+    assert list(refusal.value.fields) == [key]
+
+
+def test_a_preflight_is_entered_in_its_section_and_a_mistake_stands_at_its_field(root):
+    values = {
+        "meta.preflight-command": "shop-config",
+        "meta.preflight-same": "/etc/shop",
+        "meta.preflight-timeout": "5s",
+    }
+    commit(root, resource_changes.edit(root, "b", values, for_writing=True))
+    (section,) = (
+        each for each in resource_forms.existing(root, current_cib(root), "b").sections if each.title == "Preflight"
+    )
+    assert {each.key: each.value for each in section.fields} == values
+    with pytest.raises(FieldError) as refusal:
+        resource_changes.edit(root, "b", {"meta.preflight-same": "etc/shop"}, for_writing=True)
+    assert list(refusal.value.fields) == ["meta.preflight-same"]
