@@ -13,7 +13,7 @@ import pytest
 from tests.machines.cluster import SYSTEMCTL, booted, image_for
 from tests.machines.test_tutorial import VIRSH
 from tests.real.support import browser
-from tests.real.support.console_forms import confirm, press, submit
+from tests.real.support.console_forms import choose_action, confirm, press, submit
 from tests.real.support.console_history import restore_configuration
 
 pytestmark = pytest.mark.skipif(not browser.CHROMIUM, reason=browser.NO_CHROMIUM)
@@ -76,7 +76,7 @@ def undo_a_change(cluster, page):
 
 def fence_the_serving_node(cluster, page):
     page.goto(f"{CONSOLE}/#/nodes/n1")
-    press(page, "Fence")
+    choose_action(page, "Fence")
     page.get_by_role("dialog").get_by_label("Action").select_option("Power off")
     cluster.to_be_fenced.append("n1")
     confirm(page, "n1 will be fenced (off) by power")

@@ -3,10 +3,10 @@
 // The verbs come with the session, from the table in ha/mgmtd/verbs.py.
 
 import { request, url } from "./api.js";
-import { button, checkbox, errorNotice, field, loading, notice, openDialog, select } from "./components.js";
+import { button, errorNotice, field, loading, notice, openDialog, prose, select } from "./components.js";
 import { fill, h } from "./dom.js";
 import { icon } from "./icons.js";
-import { outcomeView, planView, remarksView } from "./plan.js";
+import { consentTo, outcomeView, planView, remarksView } from "./plan.js";
 import { may, store } from "./store.js";
 
 /** Emits "changed" after each change that this page has made. Not every change shows in the status. */
@@ -23,14 +23,12 @@ class ActionDialog {
   #planning = new AbortController();
 
   constructor(change) {
-    const { title, about, questions = [], acknowledgement, kind = "primary" } = change;
+    const { title, subjectText, about, questions = [], kind = "primary" } = change;
     const { dialog, body, footer } = openDialog(title);
     this.change = { method: "POST", view: planView, ...change };
     this.dialog = dialog;
     this.form = h("form", { class: "stack", onchange: () => this.plan() },
-      h("p", { class: "muted" }, about), questions.length > 0 && h("div", { class: "options" }, questions.map(questionField)));
-    this.tick = h("input", { type: "checkbox", onchange: () => { this.confirm.disabled = !this.tick.checked; } });
-    this.acknowledgement = acknowledgement ? checkbox(acknowledgement, this.tick) : null;
+      subjectText && h("p", null, prose(subjectText)), h("p", { class: "muted" }, about), questions.length > 0 && h("div", { class: "options" }, questions.map(questionField)));
     this.result = h("div", { class: "stack", "aria-live": "polite" });
     this.cancel = button("Cancel", () => dialog.close());
     this.confirm = button("Confirm", () => this.carryOut(), { kind });
@@ -44,15 +42,14 @@ class ActionDialog {
     this.#planning.abort();
     this.#planning = new AbortController();
     const { signal } = this.#planning;
-    const { method, path, view, ifMatch, onRefused } = this.change;
+    const { method, path, view, ifMatch, acknowledgement, onRefused } = this.change;
     const json = this.change.json ?? Object.fromEntries([...new FormData(this.form)].filter(([, value]) => value));
     this.confirm.disabled = true;
     fill(this.result, remark, loading("Planning…"));
     try {
       const { data, etag } = await request(method, `${path}?dry_run=true`, { json, ifMatch, signal });
       this.#planned = { json, ifMatch: etag };
-      fill(this.result, remark, view(data), this.acknowledgement);
-      this.confirm.disabled = this.acknowledgement !== null && !this.tick.checked;
+      fill(this.result, remark, view(data), consentTo(data, this.confirm, acknowledgement));
     } catch (error) {
       if (signal.aborted) return;
       if (onRefused) {
@@ -106,47 +103,70 @@ function verbsOf(collection) {
   return store.session.verbs.filter((entry) => entry.collection === collection);
 }
 
-function openAction({ collection, verb, label, about, questions, acknowledgement, danger, fences, has_form: hasForm }, name) {
+/** Open the dialog that sets cluster options. An empty value removes one. */
+export function changeOptions(title, values) {
+  openChange({ title, path: "/v1/options", json: { values } });
+}
+
+/** With `options`, the dialog asks no questions. */
+function openAction(entry, name, { title, subjectText, options } = {}) {
+  const { collection, verb, label, about, questions, acknowledgement, danger, fences, has_form: hasForm } = entry;
   if (hasForm) {
     location.hash = url`#/edit/${collection}/${name}`;
     return;
   }
   openChange({
-    title: collection === "nodes" ? `${label}: ${name}` : `${label} ${name}`,
+    title: title ?? (collection === "nodes" ? `${label}: ${name}` : `${label} ${name}`),
     path: url`/v1/${collection}/${name}/${verb}`,
     kind: danger ? "danger" : "primary",
-    view: fences ? remarksView : planView,
+    view: fences || collection === "problems" ? remarksView : planView,
     onFinished: () => verb === "delete" && location.hash === url`#/${collection}/${name}` && location.replace("#/"),
-    about, questions, acknowledgement,
+    subjectText, acknowledgement, ...(options ? { json: options } : { about, questions }),
   });
 }
 
-/** Let the user choose an action, then open its dialog. */
+/** Let the user choose an action, then open its dialog. The dangerous ones stand apart. */
 export function chooseAction(collection, name) {
   const { dialog, body, footer } = openDialog(`Actions for ${name}`);
-  const choices = verbsOf(collection).map((entry) => {
-    const { label, about } = entry;
+  const choice = (entry) => {
     const choose = () => {
       dialog.addEventListener("close", () => openAction(entry, name));
       dialog.close();
     };
-    return button([h("strong", null, label), " ", h("span", { class: "muted" }, about)], choose, { kind: "choice" });
-  });
-  fill(body, h("div", { class: "choices" }, choices));
+    const text = [h("strong", null, entry.label), " ", h("span", { class: "muted" }, entry.about)];
+    return button(text, choose, { kind: entry.danger ? "choice risky" : "choice" });
+  };
+  const [usual, risky] = [false, true].map((danger) => verbsOf(collection).filter((entry) => entry.danger === danger).map(choice));
+  fill(body, h("div", { class: "choices" }, usual),
+    risky.length > 0 && h("div", { class: "choices" }, h("h3", { class: "muted" }, "Use with care"), risky));
   fill(footer, button("Cancel", () => dialog.close()));
-  choices[0].focus();
+  usual[0].focus();
 }
 
-/** Return a button for each verb that the user may apply to an object of "resources", "constraints" or "nodes". */
-export function verbButtons(collection, name) {
-  return verbsOf(collection).map((entry) => button(entry.label, () => openAction(entry, name)));
+/**
+ * Return a button for one verb on the object `name`, or null if the user may not use it.
+ *
+ * `label` replaces the verb's own, and is the dialog's title unless there is a `title`. `options` are the request's body.
+ */
+export function verbButton(collection, verb, name, { label, title = label, subjectText, options, kind = "", ...attributes } = {}) {
+  const entry = verbsOf(collection).find((each) => each.verb === verb);
+  return entry ? button(label ?? entry.label, () => openAction(entry, name, { title, subjectText, options }), {
+    kind: entry.danger ? `${kind} risky` : kind, "data-key": `${verb} ${name} ${label} ${subjectText}`, ...attributes,
+  }) : null;
+}
+
+/** Return the buttons of a page's header: `usual` ones, which a phone leaves out, and one that offers every verb. */
+export function actionBar(collection, name, ...usual) {
+  return verbsOf(collection).length > 0 && [
+    h("div", { class: "row usual" }, usual),
+    button([icon("more"), "All actions"], () => chooseAction(collection, name), { "aria-haspopup": "dialog" }),
+  ];
 }
 
 /** Return small buttons that edit and delete the object of a row. */
 export function rowButtons(collection, name) {
-  const entries = verbsOf(collection).filter(({ verb }) => verb === "edit" || verb === "delete");
-  return h("div", { class: "row" }, entries.map((entry) =>
-    button(entry.label, () => openAction(entry, name), { kind: "small", "aria-label": `${entry.label} ${name}` })));
+  return h("div", { class: "row" }, [["edit", "Edit"], ["delete", "Delete"]].map(([verb, label]) =>
+    verbButton(collection, verb, name, { kind: "small", "aria-label": `${label} ${name}` })));
 }
 
 /** Return, for an admin, the link to the form for a new object. A constraint may begin with `resource`. */

@@ -9,6 +9,7 @@ const STATES = {
   online: ["ok"],
   started: ["ok"],
   promoted: ["info", "star"],
+  degraded: ["warning"],
   standby: ["warning", "pause"],
   maintenance: ["warning", "pause"],
   pending: ["info", "clock"],
@@ -38,7 +39,7 @@ export function stateBadge(state) {
   return badge(tone, state, symbol);
 }
 
-/** `kind` is a list of classes: primary, danger, quiet, small. Other options become attributes. */
+/** `kind` is a list of classes: primary, danger, risky, quiet, small. Other options become attributes. */
 export function button(label, onclick, { kind = "", ...attributes } = {}) {
   return h("button", { type: "button", class: `button ${kind}`, onclick, ...attributes }, label);
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // A plan and the outcome of a change, as the action dialog and the configuration view show them.
 
-import { badge, notice, prose, table } from "./components.js";
+import { badge, checkbox, notice, prose, table } from "./components.js";
 import { h } from "./dom.js";
 import { count } from "./format.js";
 
@@ -36,24 +36,47 @@ function stepRow({ operation, resource, node }, index) {
   return [h("span", { class: "muted" }, index + 1), badge(...look), resource, node];
 }
 
-/** Return the differences of a plan, and the actions that the cluster would take. */
-export function planView({ differences, steps, rests, warnings = [], notes = [] }) {
+function stepTable(label, steps) {
+  return table(label, ["Step", "Action", "Resource", "Node"], steps.map(stepRow));
+}
+
+function warningsOf({ warnings = [], failed_checks: failed = [] }) {
+  return [
+    failed.length > 0 && h("div", { role: "alert" }, notice("error", "A check was tried, and has failed", failed.map(paragraph))),
+    warnings.filter((text) => !failed.includes(text)).map(warningNotice),
+  ];
+}
+
+/** Return the differences of a plan and the actions that it causes. The cluster's other work stands apart. */
+export function planView(plan) {
+  const { differences, steps, rests, notes = [] } = plan;
   const major = steps.filter((step) => !step.is_probe && !MINOR_OPERATIONS.includes(step.operation));
+  const [own, due] = [false, true].map((isDue) => major.filter((step) => step.is_due === isDue));
   return h("div", { class: "stack" },
-    warnings.map(warningNotice),
+    warningsOf(plan),
     section("Configuration", differences.length
       ? differenceList(differences)
       : h("p", { class: "muted" }, "The configuration stays as it is.")),
-    section(major.length ? `The cluster will take ${count(major.length, "action")}` : "Actions", major.length
-      ? table("Planned actions", ["Step", "Action", "Resource", "Node"], major.map(stepRow))
-      : h("p", { class: "muted" }, "No resource starts, stops or moves.")),
+    section(own.length ? `The cluster will take ${count(own.length, "action")}` : "Actions", own.length
+      ? stepTable("Planned actions", own)
+      : h("p", { class: "muted" }, "No resource starts, stops or moves because of this change.")),
+    due.length > 0 && h("details", { class: "plan-part" },
+      h("summary", null, `The cluster is busy, and takes ${count(due.length, "action")} with or without this change`),
+      stepTable("Other actions", due)),
     !rests && h("p", null, "More actions may follow these."),
     notes.map(paragraph));
 }
 
 /** Return only the warnings and notes of a plan. */
-export function remarksView({ warnings, notes }) {
-  return [warnings.map(warningNotice), notes.map(paragraph)];
+export function remarksView(plan) {
+  return [warningsOf(plan), plan.notes.map(paragraph)];
+}
+
+/** Enable the button that confirms a plan. With a failed check or a `statement`, return the box to tick first. */
+export function consentTo({ failed_checks: failed = [] }, confirm, statement) {
+  const text = statement || (failed.length > 0 && "Make the change although the check fails, which can stop the service");
+  confirm.disabled = Boolean(text);
+  return text && checkbox(text, h("input", { type: "checkbox", onchange: (event) => { confirm.disabled = !event.target.checked; } }));
 }
 
 const OUTCOMES = {

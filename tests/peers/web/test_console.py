@@ -9,7 +9,10 @@ import msgspec
 import pytest
 from playwright.sync_api import expect
 
+from ha.client.forecast.record import Effect, NodeLoss
+from ha.client.problems import warning
 from ha.client.status.from_cib import status_of
+from ha.client.status.model import InstanceState, NodeStatus, ResourceStatus, Status
 from ha.pe.view import view_of
 from ha.root import Root
 from tests.real.support.browser import DESCRIPTION, scrolls_sideways
@@ -32,6 +35,11 @@ def button(place, name):
     return place.get_by_role("button", name=name, exact=True)
 
 
+def loss(page, name):
+    """Return the line that tells what would happen if a node failed."""
+    return page.get_by_role("region", name="Readiness", exact=True).locator("summary", has_text=f"If {name} fails")
+
+
 def choose(page, subject, action):
     button(page, f"Actions for {subject}").click()
     page.get_by_role("dialog").get_by_role("button", name=re.compile(f"^{action}")).click()
@@ -44,7 +52,7 @@ def large_status():
     resources = [
         {"id": f"service-{number}", "state": "started", "nodes": [names[number // 4 % 32]], "promoted": [],
          "agent": "ocf:heartbeat:Dummy", "parent": f"stack-{number // 4}" if number % 12 < 4 else None,
-         "running": 1, "wanted": 1, "managed": True}
+         "running": 1, "wanted": 1, "managed": True, "displaced": 0, "differing": []}
         for number in range(1000)
     ]  # fmt: skip
     resources[900].update(state="failed", running=0)
@@ -55,15 +63,18 @@ def large_status():
         "cluster": "large", "quorum": True, "dc": names[0], "mode": "crm", "waiting": [], "resources": resources,
         "nodes": [{"name": name, "state": "online", "flags": [], "lost": False, "kind": "cluster"} for name in names],
         "bundles": [], "verdict": "error", "unchecked": [], "planned": 0, "actions": [],
-        "problems": [{"severity": "warning", "text": f"problem {n}", "remedy": "`ha status`"} for n in range(9)],
+        "readiness": "unknown", "losses": [], "accepted": [],
+        "problems": [msgspec.to_builtins(warning("other", [str(n)], f"problem {n}", "`ha status`")) for n in range(9)],
     }  # fmt: skip
 
 
 def show(page, status):
-    """Put a status into the page's store, as the event stream does, and wait until it is drawn."""
+    """Put a status into the page's store, where the event stream cannot replace it, and wait until it is drawn."""
     page.evaluate(
         """async (status) => {
-          (await import("/console/store.js")).publish("status", status);
+          const { publish, store } = await import("/console/store.js");
+          Object.defineProperty(store, "status", { get: () => status, set() {} });
+          publish("status", status);
           await new Promise(requestAnimationFrame);
         }""",
         status,
@@ -188,11 +199,70 @@ def test_a_plan_is_made_again_if_the_configuration_changes_before_it_is_confirme
     expect(button(page.get_by_role("region", name="Not running"), "Actions for backup")).to_be_focused()
 
 
+def test_what_is_unknown_down_or_still_starting_is_never_green(console, page):
+    reason = warning("not-allowed", ["vip"], DESCRIPTION)
+    losses = (
+        NodeLoss("n1", False, (Effect("vip", "stopped", "vip", is_problem=True, reasons=(reason,)),)),
+        NodeLoss("n2", None, (Effect("db", "unknown", "db"),)),
+        NodeLoss("n3", True, (Effect("db", "reduced", "db", ("n1", "n2")),)),
+    )
+    names = ("n1", "n2", "n3")
+    nodes = tuple(NodeStatus(name, "online", resources=("db",)) for name in names)
+    db = ResourceStatus("db", "started", names, running=2, wanted=3, differing=(InstanceState("n3", "starting"),))
+    status = Status(
+        "c", True, "n1", nodes, (db, ResourceStatus("vip", "started", ("n1",), running=1)), (), losses=losses
+    )
+    console.log_in(page, "viewer")
+    show(page, msgspec.to_builtins(status))
+    readiness = page.get_by_role("region", name="Readiness", exact=True)
+    expect(page.locator(".vitals")).to_contain_text("Ready for a failoverUnknown")
+    expect(readiness.locator("summary .badge")).to_have_text(["outage", "unknown", "should recover"])
+    loss(page, "n1").click()
+    expect(readiness.get_by_text(DESCRIPTION)).to_be_visible()
+    expect(node(page, "n3").locator(".resource")).to_contain_text("starting")
+    assert readiness.locator(".ok").count() == node(page, "n3").locator(".resource.ok").count() == 0
+
+    page.set_viewport_size(PHONE)
+    assert not scrolls_sideways(page)
+    link(node(page, "n3"), "n3").click()
+    expect(page.get_by_role("region", name="Resources", exact=True)).to_contain_text("starting")
+    expect(readiness).to_contain_text("db keeps running on n1, n2")
+    link(readiness, "db").click()
+    expect(readiness.locator("summary strong")).to_have_text(["If n2 fails", "If n3 fails"])
+    expect(page.get_by_role("heading", name="Why here")).to_be_in_viewport()
+
+
+def test_a_warning_is_accepted_reopened_and_ended_by_its_remedy(console, page):
+    console.ha("node", "standby", "n3")
+    console.log_in(page, "viewer", "#/nodes/n3")
+    warned = page.get_by_role("region", name="Problems").get_by_role("listitem").filter(has_text="n3 is in standby")
+    expect(warned).to_be_visible()
+    expect(warned.get_by_role("button")).to_have_count(0)
+    press(page, "Log out")
+    console.log_in(page, "operator", "#/nodes/n3")
+
+    press(warned, "Accept…")
+    page.get_by_role("dialog").get_by_label("For").select_option("1 hour")
+    confirm(page, "n3 is in standby")
+    expect(warned).to_have_count(0)
+    page.get_by_text("Accepted: 1 warning").click()
+    accepted = page.get_by_role("list", name="Accepted warnings")
+    expect(accepted).to_contain_text(re.compile(r"n3 is in standby.*by token console-operator.*until \d"))
+    press(accepted, "Reopen")
+    confirm(page, "n3 is in standby")
+
+    press(warned, "End the standby of n3")
+    confirm(page, "startdbn3")
+    expect(warned).to_have_count(0)
+
+
 def test_every_view_shows_the_cluster(console, page):
     """test_console_pages.py and test_console_views.py go through each view in detail."""
     console.log_in(page, at="#/resources/vip")
     expect(page.get_by_label("Scores on n1")).to_contain_text(re.compile(r"\+100.*location"))
     expect(page.get_by_role("region", name="Past operations", exact=True)).to_contain_text("start")
+    press(page, "Drill")
+    expect(page.get_by_role("list", name="Results of the drill")).to_contain_text("vip on n2could run")
     page.goto(f"{console.url}/#/nodes/N2")
     lrmd = page.get_by_role("region", name="Workers", exact=True).get_by_role("row").filter(has_text="lrmd")
     expect(lrmd).to_contain_text(str(console.cluster.pid_of("n2", "lrmd")))
@@ -202,6 +272,8 @@ def test_every_view_shows_the_cluster(console, page):
     assert set(lines.get_by_role("link").all_inner_texts()) == {"n2"}
     page.goto(f"{console.url}/#/fencing")
     expect(page.get_by_role("region", name="Readiness of each node")).to_contain_text("power-switch")
+    press(page, "Test fencing")
+    expect(page.get_by_role("dialog")).to_contain_text("have passed the test")
     page.goto(f"{console.url}/#/config")
     expect(page.get_by_label("Configuration as YAML")).to_have_value(re.compile(re.escape(DESCRIPTION)))
     page.goto(f"{console.url}/#/rehearsal")
@@ -257,9 +329,13 @@ def test_an_earlier_configuration_is_restored_but_never_over_an_unseen_change(co
 def test_a_failover_is_watched_and_undone_by_a_confirmed_plan(console, page):
     console.log_in(page, "operator")
     expect(link(node(page, "n1"), "vip")).to_be_visible()
+    expect(loss(page, "n1")).to_contain_text(re.compile("recovers.*web moves to n[23]"))
     button(page, "Power off n1").click()
     expect(link(node(page, "n2").or_(node(page, "n3")), "vip")).to_be_visible()
     expect(page.get_by_role("region", name="Problems")).to_contain_text("n1")
+    expect(loss(page, "n2")).to_contain_text("outage")  # the last node would have no quorum
+    page.goto(f"{console.url}/#/resources/db")
+    expect(page.locator(".facts")).to_contain_text(re.compile("degraded.*2 of 3"))
 
     link(page, "Incidents").click()
     page.locator("main a[href^='#/incidents/']", has_text="n1").first.click()

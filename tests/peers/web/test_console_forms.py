@@ -3,13 +3,14 @@
 
 import html
 import re
+import socket
 
 import pytest
 from playwright.sync_api import expect
 
 from tests.peers.web.test_console import PHONE, button, choose, link, node
 from tests.real.support.browser import DESCRIPTION, scrolls_sideways
-from tests.real.support.console_forms import confirm, enter, field, press, submit
+from tests.real.support.console_forms import choose_action, confirm, enter, field, press, submit
 
 pytestmark = pytest.mark.release  # The gate edits a resource in test_console.py, and fences through the API.
 
@@ -42,7 +43,7 @@ def test_a_mistake_stands_at_its_field_and_nothing_typed_is_lost(console, page):
     assert all(text in console.ha("config", "export") for text in ("clone-max", "owner: sales"))
 
     press(page, "shop")
-    press(page, "Delete")
+    choose_action(page, "Delete")
     confirm(page, "shop-clone")
     expect(page).to_have_url(f"{console.url}/#/")
     assert "shop" not in console.ha("config", "export")
@@ -104,3 +105,36 @@ def test_a_node_is_fenced_during_a_hanging_restart_and_confirmed_only_once_it_is
     assert "token console-admin" in console.ha("fencing", "history", "--output-as", "json")
     press(page, "Fencing")
     expect(page.get_by_role("region", name="Fencing history")).to_contain_text("an operator")
+
+
+def test_a_failing_check_needs_a_tick_before_it_is_written(console, page):
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        console.log_in(page, at="#/edit/resources/site")
+        enter(page, {"check-tcp": f"127.0.0.1:{closed.getsockname()[1]}"})
+        press(page, "Review")
+        expect(page.get_by_role("dialog").get_by_role("alert")).to_contain_text(re.compile("has failed.*site"))
+        expect(button(page, "Confirm")).to_be_disabled()
+        page.get_by_label("Make the change although").check()
+        expect(button(page, "Confirm")).to_be_enabled()
+
+
+def test_the_clusters_maintenance_is_set_in_the_form_and_ended_by_its_remedy(console, page):
+    console.log_in(page, at="#/config")
+    submit(page, "Cluster options", {"maintenance-mode": "true", "resource-drill-interval": "2h"}, "maintenance-mode")
+    assert "resource-drill-interval: 2h" in console.ha("config", "export")
+    press(page, "Cluster")
+    page.get_by_role("button", name="End the cluster's maintenance").first.click()
+    confirm(page, "maintenance-mode")
+    assert "maintenance-mode" not in console.ha("config", "export")
+
+
+def test_a_plan_sets_the_work_of_a_busy_cluster_apart(cluster, console, page):
+    console.log_in(page, "operator")
+    cluster.run("n1", "cibadmin", "-C", "-o", "resources", "-X", cluster.recorder("slow", start_delay=15))
+    dialog = choose(page, "backup", "Start")
+    expect(dialog.get_by_role("region", name="Planned actions").locator("tbody tr")).to_have_text(
+        [re.compile("backup")]
+    )
+    dialog.get_by_text("with or without this change").click()
+    expect(dialog.get_by_role("region", name="Other actions")).to_contain_text("startslow")

@@ -10,6 +10,7 @@ from playwright.sync_api import expect
 import ha
 from ha.client.process.audit import AuditLog
 from tests.real.support.browser import scrolls_sideways
+from tests.real.support.console_forms import choose_action
 from tests.real.support.console_history import open_history
 
 pytestmark = pytest.mark.release  # The gate opens each page, in test_console.py.
@@ -70,7 +71,9 @@ def test_a_node_that_does_not_serve_the_console_shows_its_own_details(console, p
     expect(rows(page, "Resources").get_by_role("link", name="shop")).to_be_visible()
     expect(page.get_by_text(ha.__version__, exact=True)).to_be_visible()
     expect(page.get_by_role("button", name="Standby")).to_be_visible()
-    expect(page.get_by_role("button", name=re.compile("Fence|Confirm"))).to_have_count(0)
+    page.get_by_role("button", name="All actions").click()
+    expect(page.get_by_role("dialog").locator("strong")).to_have_text(["Standby", "Maintenance", "Online"])
+    page.keyboard.press("Escape")
     assert_fits_a_phone_without_secrets(page)
 
     page.goto(f"{console.url}/#/nodes/n22")
@@ -114,7 +117,7 @@ def test_a_viewer_compares_configurations_but_neither_restores_nor_reads_the_log
 
 def test_an_admin_fences_a_node_from_its_page(console, page):
     console.log_in(page, "admin", "#/nodes/n2")
-    page.get_by_role("button", name="Fence", exact=True).press("Enter")
+    choose_action(page, "Fence")
     dialog = page.get_by_role("dialog")
     dialog.get_by_label("Action").select_option("off")
     expect(dialog).to_contain_text(re.compile(r"n2 will be fenced \(off\).*shop"))

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 
 from playwright.sync_api import Locator, Page, expect
@@ -15,6 +16,12 @@ def field(page: Page, label: str) -> Locator:
 def press(place: Page | Locator, name: str) -> None:
     """Click a button or a link."""
     place.get_by_role("button", name=name, exact=True).or_(place.get_by_role("link", name=name, exact=True)).click()
+
+
+def choose_action(page: Page, label: str) -> None:
+    """Choose a verb from all actions of the resource or node whose page is shown."""
+    press(page, "All actions")
+    page.get_by_role("dialog").get_by_role("button", name=re.compile(f"^{label} ")).click()
 
 
 def enter(page: Page, values: Mapping[str, str]) -> None:

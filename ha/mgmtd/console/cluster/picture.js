@@ -6,6 +6,7 @@ import { badge, button, lookOf, nodeLink, resourceLink, stateBadge } from "../co
 import { h } from "../dom.js";
 import { count } from "../format.js";
 import { icon } from "../icons.js";
+import { fullCount, instanceCount, overallState } from "../resource_states.js";
 import { may } from "../store.js";
 import { urgency } from "./placement.js";
 
@@ -36,7 +37,7 @@ function stateLabel(state, isOverdue) {
 }
 
 function resourceRow({ resource, state }, place) {
-  const { id, agent, description, managed, running, wanted } = resource;
+  const { id, agent, description, managed, wanted } = resource;
   const { tone, symbol } = lookOf(state === "promoted" ? "started" : state);
   const isOverdue = state === "stopped" && wanted > 0;
   return h("li", { class: `resource ${isOverdue ? "error" : tone}`, "data-key": id },
@@ -45,7 +46,7 @@ function resourceRow({ resource, state }, place) {
       link(id, focusPlace(resource, place)),
       stateLabel(state, isOverdue),
       !managed && badge("warning", "unmanaged", "pause"),
-      wanted > 1 && h("span", { class: "muted" }, `${running} of ${wanted}`),
+      fullCount(resource) > 1 && h("span", { class: overallState(resource) === "degraded" ? "state-word warning" : "muted" }, instanceCount(resource)),
       h("span", { class: "about muted" }, description || agent.split(":").at(-1))),
     actionsButton("resources", id, focusPlace(resource, place)));
 }

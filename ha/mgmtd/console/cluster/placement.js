@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // Arrange the resources of a status by place: on each node, and not running.
 
+import { fullCount, stateOn } from "../resource_states.js";
+
 const STATE_ORDER = ["blocked", "failed", "unknown", "starting", "stopping"];
 
 /** Return a test for texts that contain every word of `filter`, in any case. */
@@ -15,16 +17,7 @@ function matcher(filter) {
 /** A lower number is shown earlier, so that trouble is never behind "Show more". */
 export function urgency({ state, resource }) {
   if (STATE_ORDER.includes(state)) return STATE_ORDER.indexOf(state);
-  return STATE_ORDER.length + (resource.running < resource.wanted ? 0 : 1);
-}
-
-/** The CIB shows a resource as started while its stop runs, unless that is recorded as pending. `actions` has it. */
-function stateOn(node, resource, actions) {
-  if (node.state === "unclean" || node.flags.includes("pending-recovery")) return "unknown";
-  const isOwn = (action) => action.node === node.name && action.resource.split(":")[0] === resource.id;
-  const isStopping = actions.some((action) => action.operation === "stop" && isOwn(action));
-  if (resource.state === "started" && isStopping) return "stopping";
-  return resource.state === "started" && resource.promoted.includes(node.name) ? "promoted" : resource.state;
+  return STATE_ORDER.length + (resource.running < fullCount(resource) ? 0 : 1);
 }
 
 /** Return true for a running connection to a guest or a container. Its node, or the resource inside, stands for it. */
@@ -36,8 +29,8 @@ function isHidden({ implicit, agent, state }) {
 function unitsOf(instances, memberCounts) {
   const units = new Map();
   for (const instance of instances) {
-    const { id, parent, wanted, nodes, promoted } = instance.resource;
-    const isPlainClone = memberCounts.get(parent) === 1 && (wanted > 1 || nodes.length > 1 || promoted.length > 0);
+    const { id, parent, nodes, promoted } = instance.resource;
+    const isPlainClone = memberCounts.get(parent) === 1 && (fullCount(instance.resource) > 1 || nodes.length > 1 || promoted.length > 0);
     const group = isPlainClone ? null : parent;
     const key = group ?? id;
     if (!units.has(key)) units.set(key, { key, group, instances: [], urgency: Infinity });
@@ -66,7 +59,7 @@ export function arrange(status, filter) {
     const hostOf = (name) => replicas.get(name)?.node ?? name;
     const hosts = [...new Set(resource.nodes.map(hostOf))].map((name) => onNodes.get(name)).filter(Boolean);
     for (const { node, instances } of hosts) {
-      const state = stateOn(node, { ...resource, promoted: resource.promoted.map(hostOf) }, status.actions);
+      const state = stateOn(node, resource, status, resource.nodes.filter((name) => hostOf(name) === node.name));
       if (matches(id, parent, agent, description, state, node.name)) instances.push({ resource, state });
     }
     const { state } = resource;

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
-// The top of the cluster view: the key figures, and the problems with their remedies.
+// The top of the cluster view: the verdict, the key figures, and what was not checked.
 
-import { badge, prose } from "../components.js";
+import { prose } from "../components.js";
 import { h } from "../dom.js";
 import { count } from "../format.js";
 import { icon } from "../icons.js";
-
-const SHOWN_PROBLEMS = 3;
+import { readinessLook } from "../readiness.js";
+import { overallState } from "../resource_states.js";
 
 function isMissing(resource) {
   return resource.running < resource.wanted;
@@ -44,30 +44,17 @@ export function figures(status) {
   const nodeTone = nodes.some((node) => node.lost) ? "error" : online < nodes.length ? "warning" : "ok";
   const wanted = resources.filter((resource) => resource.wanted > 0);
   const running = wanted.filter((resource) => !isMissing(resource)).length;
-  const [tone, symbol] = running < wanted.length ? ["error"] : isBusy(status) ? ["info", "clock"] : ["ok"];
+  const degraded = wanted.filter((resource) => !isMissing(resource) && overallState(resource) === "degraded").length;
+  const [tone, symbol] = running < wanted.length ? ["error"] : degraded ? ["warning"] : isBusy(status) ? ["info", "clock"] : ["ok"];
+  const [readyTone, ready, readySymbol] = readinessLook(status);
   return h("dl", { class: "vitals" },
     mode === "crm" && [
       figure("Quorum", quorum ? "ok" : "error", quorum ? "Yes" : "No", quorumRemark),
       figure("Coordinator (DC)", dc ? "ok" : "warning", dc ?? "None"),
     ],
     figure("Nodes online", nodeTone, online, `of ${nodes.length}`),
-    figure("Resources running", tone, running, `of ${wanted.length}`, symbol));
-}
-
-function problemList(problems) {
-  return h("ul", { class: "plain" }, problems.map(({ severity, text, remedy }) =>
-    h("li", { class: "problem" },
-      badge(severity, severity),
-      h("div", null, h("p", null, prose(text)), remedy && h("p", { class: "muted" }, "Remedy: ", prose(remedy))))));
-}
-
-export function problemsCard({ problems }) {
-  if (!problems.length) return null;
-  const rest = problems.slice(SHOWN_PROBLEMS);
-  return h("section", { class: `card problems ${problems[0].severity}`, "data-key": "problems", "aria-label": "Problems" },
-    h("h2", null, count(problems.length, "problem")),
-    problemList(problems.slice(0, SHOWN_PROBLEMS)),
-    rest.length > 0 && h("details", null, h("summary", null, `${rest.length} more`), problemList(rest)));
+    figure("Resources running", tone, running, `of ${wanted.length}${degraded ? `, ${degraded} degraded` : ""}`, symbol),
+    mode === "crm" && nodes.length > 1 && figure("Ready for a failover", readyTone, ready, null, readySymbol));
 }
 
 export function uncheckedCard({ unchecked }) {

@@ -5,11 +5,13 @@ import { addLink } from "../actions.js";
 import { badge, empty, loading } from "../components.js";
 import { announce, h, patch, recoverFocus } from "../dom.js";
 import { count } from "../format.js";
+import { acceptedCard, problemsCard } from "../problems.js";
+import { clusterReadiness } from "../readiness.js";
 import { may, store, subscribe } from "../store.js";
 import { nodeItem, overview, pingNodes, resourceList } from "./picture.js";
 import { arrange } from "./placement.js";
 import { Playground } from "./playground.js";
-import { activity, figures, health, problemsCard, uncheckedCard } from "./summary.js";
+import { activity, figures, health, uncheckedCard } from "./summary.js";
 
 const IDLE_PLACE = "";
 const MANY_NODES = 8;
@@ -47,7 +49,7 @@ class ClusterView {
       h("div", { class: "page-header", "data-key": "header" },
         h("div", { class: "row title" }, h("h1", null, "Cluster"), status && this.healthBadge(status)),
         h("p", { class: "muted activity" }, status && activity(status))),
-      status ? [figures(status), problemsCard(status), uncheckedCard(status)]
+      status ? [figures(status), problemsCard(status.problems), acceptedCard(status.accepted), uncheckedCard(status), clusterReadiness(status)]
         : loading("Waiting for the cluster's status…"),
       this.playground?.bar(),
       status && this.placement(status));

@@ -195,3 +195,8 @@ export function mountEdit(container, { params: [collection, name], signal }) {
   const [source, target] = [url`/v1/forms/edit/${collection}/${name}`, url`/v1/${collection}/${name}/edit`];
   return show(container, { source, target, back, isEdit: true, signal });
 }
+
+/** The view for the cluster options. */
+export function mountOptions(container, { signal }) {
+  return show(container, { source: "/v1/forms/options", target: "/v1/options", back: "#/config", isEdit: true, signal });
+}

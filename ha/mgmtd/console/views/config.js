@@ -8,7 +8,7 @@ import { request } from "../api.js";
 import { badge, button, errorNotice, loading, notice, openDialog, pageHeader } from "../components.js";
 import { fill, h, patch } from "../dom.js";
 import { count } from "../format.js";
-import { outcomeView, planView } from "../plan.js";
+import { consentTo, outcomeView, planView } from "../plan.js";
 import { may, store } from "../store.js";
 import { Editor } from "./editor.js";
 import { bullets } from "./parts.js";
@@ -24,7 +24,9 @@ addEventListener("beforeunload", (event) => draft && event.preventDefault());
 export async function mount(container, { signal }) {
   const subtitle = may("admin") ? "Nothing changes until you have seen the plan and confirmed it." : "Read only: editing needs the role admin.";
   const [actions, body] = [h("div", { class: "row" }), h("div", { class: "stack" }, loading("Loading the configuration…"))];
-  fill(container, pageHeader("Configuration", subtitle, h("a", { class: "button", href: "#/config/history" }, "History"), actions), body);
+  const link = (href, text) => h("a", { class: "button", href }, text);
+  const links = [may("admin") && link("#/options", "Cluster options"), link("#/config/history", "History")];
+  fill(container, pageHeader("Configuration", subtitle, links, actions), body);
   if (draft?.user !== store.session.name || !may("admin")) draft = null;
   try {
     const base = draft?.base ?? await read(signal);
@@ -91,7 +93,7 @@ class Edit {
   }
 
   askToDiscard() {
-    confirmIn("Discard your edits?", h("p", null, "The editor will show the cluster's current configuration."),
+    confirmIn("Discard your edits?", () => h("p", null, "The editor will show the cluster's current configuration."),
       "Discard", "danger", () => this.attempt("Loading…", () => this.reload()));
   }
 
@@ -109,7 +111,7 @@ class Edit {
     }
     fill(this.messages);
     const warning = base !== this.base && notice("warning", "This plan can undo the other change", h("p", null, "Check each difference."));
-    confirmIn("Apply this configuration?", [warning, planView(plan)], "Apply", "primary",
+    confirmIn("Apply this configuration?", (confirm) => [warning, planView(plan), consentTo(plan, confirm)], "Apply", "primary",
       () => this.attempt("Applying, and waiting for the cluster…", () => this.apply(yaml, base.etag)));
   }
 
@@ -173,12 +175,14 @@ function changedLines(before, after) {
   return lines.join("\n") || "Only the order of lines has changed.";
 }
 
+/** `content(confirm)` returns the dialog's body, given its confirming button. */
 function confirmIn(title, content, label, kind, confirmed) {
   const { dialog, body, footer } = openDialog(title);
-  fill(body, content);
-  fill(footer, button("Cancel", () => dialog.close()), button(label, () => {
+  const confirm = button(label, () => {
     dialog.close();
     confirmed();
-  }, { kind }));
+  }, { kind });
+  fill(body, content(confirm));
+  fill(footer, button("Cancel", () => dialog.close()), confirm);
   footer.firstChild.focus({ preventScroll: true });
 }

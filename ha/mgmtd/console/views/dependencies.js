@@ -5,7 +5,8 @@
 import { url } from "../api.js";
 import { empty, lookOf, resourceLink } from "../components.js";
 import { h, svg } from "../dom.js";
-import { count } from "../format.js";
+import { clip, count } from "../format.js";
+import { overallState } from "../resource_states.js";
 import { layOut } from "./layers.js";
 import { bullets, someNames } from "./parts.js";
 
@@ -98,10 +99,6 @@ function byDistance(start, arrows) {
   return [...reached];
 }
 
-function clip(text, length) {
-  return text.length > length ? `${text.slice(0, length - 1)}…` : text;
-}
-
 function drawing({ width, height, boxes, edges }, current, stateById) {
   return svg("svg", { width, height, viewBox: `0 0 ${width} ${height}`, style: { "--width": `${width}px` } },
     svg("defs", null,
@@ -129,7 +126,7 @@ function boxShape({ id, kind, members, x, y, width, height }, current, stateById
     svg("a", { href: url`#/resources/${target}`, "aria-current": target === current ? "page" : null },
       svg("title", null, target), svg("rect", { x: 3, y: top + 3, width: width - 6, height: rowHeight - 6, rx: 6 }), texts);
   const stateText = (state, attributes, suffix = "") =>
-    svg("text", { class: `state ${lookOf(state.state).tone}`, ...attributes }, clip(state.state + suffix, 25));
+    svg("text", { class: `state ${lookOf(overallState(state)).tone}`, ...attributes }, clip(overallState(state) + suffix, 25));
   const rows = members.slice(0, MAX_MEMBERS).map((member, index) => {
     const top = HEAD_HEIGHT + index * MEMBER_HEIGHT;
     const state = stateById.get(member.id);

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // Fencing readiness: whether and by what each node can be fenced, the device tests, and the history.
 
-import { addLink, rowButtons } from "../actions.js";
+import { addLink, changeEvents, rowButtons } from "../actions.js";
 import { badge, button, card, empty, nodeLink, notice, pageHeader, resourceLink, stateBadge } from "../components.js";
 import { fill, h } from "../dom.js";
+import { fenceTestButton } from "../drills.js";
 import { duration } from "../format.js";
 import { store } from "../store.js";
 import { keepLoaded } from "./loader.js";
@@ -20,7 +21,7 @@ export function mount(container, { signal }) {
   const [testPages, historyPages, devicePages] = ["tests", "requests", "devices"].map((noun) => new Pager(noun, 10, () => fencing.redraw()));
   fill(container,
     pageHeader("Fencing", "Whether each node could be powered off if it stopped answering.",
-      addLink("Add fence device", "device"), button("Refresh", () => fencing.reload())),
+      fenceTestButton(), addLink("Add fence device", "device"), button("Refresh", () => fencing.reload())),
     body);
   const fencing = keepLoaded(body, "/v1/fencing", {
     what: "the state of fencing",
@@ -30,6 +31,7 @@ export function mount(container, { signal }) {
       historyCard(answer.history, historyPages),
     ],
   });
+  changeEvents.addEventListener("changed", fencing.reload, { signal });
 }
 
 function notices({ disarmed_until_s: disarmedUntil, held, findings, enabled }) {
@@ -103,7 +105,7 @@ function testsCard({ drills, drill_interval_ms: interval }, pages) {
   ]);
   const schedule = interval ? `Devices are tested every ${shortDuration(interval)}.` : "Regular tests are off.";
   return card("Device tests",
-    h("p", { class: "muted" }, `${schedule} A test switches nothing. To test now: `, h("code", null, "ha fencing drill")),
+    h("p", { class: "muted" }, `${schedule} A test switches nothing.`),
     rows.length ? recordTable("Device tests", ["Device", "Result", "From", "When", "Took"], rows) : empty("No device has been tested yet"),
     pages.controls());
 }

@@ -3,7 +3,7 @@
 
 import { badge, button, card, empty, notice, pageHeader } from "../components.js";
 import { fill, h } from "../dom.js";
-import { duration } from "../format.js";
+import { clip, duration } from "../format.js";
 import { incidentChart } from "./incident_chart.js";
 import { beginningOf, eventLook } from "./incident_lanes.js";
 import { keepLoaded } from "./loader.js";
@@ -15,6 +15,7 @@ const OUTCOMES = {
   "not-recovered": ["error", "not recovered"],
   unknown: ["neutral", "outcome unknown", "unknown"],
 };
+const MAX_TITLE_CHARACTERS = 160;
 const QUALIFIERS = { estimated: "about ", "at-least": "at least " };
 
 export function mount(container, { params: [number], signal }) {
@@ -45,10 +46,8 @@ export function mount(container, { params: [number], signal }) {
   addEventListener("resize", timeline.redraw, { signal });
 }
 
-function causeOf({ lost, failures, events }) {
-  const failed = new Set(failures.map(({ operation, resource, node }) => `${operation} of ${resource} failed on ${node}`));
-  const causes = [...(lost.length ? [`${someNames(lost)} lost`] : []), ...failed];
-  return someNames(causes, 3) || events[0].detail;
+function causeOf({ title }) {
+  return clip(title, MAX_TITLE_CHARACTERS);
 }
 
 function damageOf({ not_fenced: notFenced, not_running: down, not_running_count: downCount, kept_by: keptBy }) {

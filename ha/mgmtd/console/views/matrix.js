@@ -72,7 +72,8 @@ function grid(columns, placements) {
 }
 
 function heading(failure) {
-  const harmless = failure.outcomes.length ? ["ok", "recovers"] : ["neutral", "no action"];
+  const isUnknown = failure.outcomes.some(({ result }) => result === "unknown");
+  const harmless = isUnknown ? ["neutral", "unknown"] : failure.outcomes.length ? ["ok", "recovers"] : ["neutral", "no action"];
   const [tone, word] = failure.is_problem ? ["error", "problem"] : harmless;
   return h("th", { scope: "col", "data-key": failure.name },
     h("button", { type: "button", class: tone, onclick: () => openCase(failure) },

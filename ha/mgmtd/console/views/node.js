@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
-// One node: its state, resources, attributes, links and workers.
+// One node: its state, problems, what its loss would do, its resources, attributes, links and workers.
 
-import { verbButtons } from "../actions.js";
+import { actionBar, verbButton } from "../actions.js";
 import { url } from "../api.js";
 import { badge, card, nodeLink, notice, pageHeader, resourceLink, stateBadge, table } from "../components.js";
 import { fill, h, patch } from "../dom.js";
+import { problemCardsOf } from "../problems.js";
+import { nodeReadiness } from "../readiness.js";
+import { instanceCount, overallState, stateOn } from "../resource_states.js";
 import { store, subscribe } from "../store.js";
 import { keepLoaded } from "./loader.js";
 import { Pager } from "./paging.js";
@@ -16,7 +19,7 @@ const KINDS = { cluster: "Cluster node", remote: "Remote node", guest: "Guest no
 
 export function mount(container, { params: [name], signal }) {
   const [state, details] = [h("div", { class: "stack" }), h("div", { class: "stack" })];
-  const actions = h("div", { class: "row", hidden: true }, verbButtons("nodes", name));
+  const actions = h("div", { class: "row" });
   const kind = h("span");
   const pages = new Pager("resources", 10, showState);
   fill(container, h("a", { class: "back", href: "#/" }, "‹ Cluster"), pageHeader(name, kind, actions), state, details);
@@ -24,13 +27,19 @@ export function mount(container, { params: [name], signal }) {
   function showState() {
     const { status } = store;
     const node = status.nodes.find((each) => each.name.toLowerCase() === name.toLowerCase());
-    actions.hidden = !node;
+    patch(actions, node && actionBar("nodes", name, verbButton("nodes", usualVerb(node), name)));
     patch(kind, node && KINDS[node.kind]);
-    patch(state, node && [stateCard(node, status), resourcesCard(node, status, pages)]);
+    patch(state, node && [
+      stateCard(node, status), problemCardsOf([node.name], status), nodeReadiness(node, status), resourcesCard(node, status, pages),
+    ]);
   }
 
   subscribe("status", showState, signal);
   keepLoaded(details, url`/v1/nodes/${name}/details`, { what: "the node's details", signal, render: detailsView, everyMs: REFRESH_MS });
+}
+
+function usualVerb({ state, flags }) {
+  return [state, ...flags].some((each) => each === "standby" || each === "maintenance") ? "online" : "standby";
 }
 
 function stateCard(node, status) {
@@ -47,11 +56,11 @@ function stateCard(node, status) {
 
 function resourcesCard(node, status, pages) {
   const active = status.resources.filter((resource) => node.resources.includes(resource.id));
-  const rows = pages.slice(active).map(({ id, state, promoted, agent, parent, running, wanted }) => [
-    resourceLink(id),
-    [stateBadge(node.lost ? "unknown" : state === "started" && promoted.includes(node.name) ? "promoted" : state),
-      wanted > 1 && state !== "started" && h("span", { class: "muted" }, ` ${running} of ${wanted} run in the cluster`)],
-    agent, parent && resourceLink(parent),
+  const rows = pages.slice(active).map((resource) => [
+    resourceLink(resource.id),
+    [stateBadge(node.lost ? "unknown" : stateOn(node, resource, status)),
+      overallState(resource) === "degraded" && h("span", { class: "state-word warning" }, ` ${instanceCount(resource)} run in the cluster`)],
+    resource.agent, resource.parent && resourceLink(resource.parent),
   ]);
   return card("Resources",
     rows.length ? recordTable("Resources", ["Resource", "State", "Agent", "Part of"], rows) : h("p", { class: "muted" }, "No resource is active here."),

@@ -4,7 +4,8 @@
 import { badge, button, notice, openDialog, prose, table } from "../components.js";
 import { fill, h } from "../dom.js";
 import { count, duration } from "../format.js";
-import { bullets, figures, remedy, someNames } from "./parts.js";
+import { reasonNotice } from "../problems.js";
+import { bullets, figures, someNames } from "./parts.js";
 
 /** Tone, icon and meaning of each result. */
 const RESULTS = {
@@ -16,6 +17,7 @@ const RESULTS = {
   stopped: ["neutral", "power", "It runs nowhere."],
   demoted: ["neutral", "warning", "It runs, but no instance is promoted."],
   blocked: ["neutral", "pause", "Its recovery waits for an operator."],
+  unknown: ["neutral", "unknown", "It needs the promotion of an instance whose agent has set no promotion score."],
 };
 
 /** Return the arguments of `badge` for an outcome. */
@@ -29,7 +31,7 @@ export function openOutcome(failure, outcome) {
   show(`${outcome.resource} after “${failure.name}”`,
     h("p", { class: "row" }, badge(...outcomeLook(outcome)), RESULTS[outcome.result][2]),
     figures(["Before", places(outcome.before, outcome.promoted_before)], ["After", places(outcome.after, outcome.promoted_after)]),
-    outcome.reasons.map((reason) => notice(outcome.is_problem ? "error" : "info", reason.text, remedy(reason.remedy))),
+    outcome.reasons.map((reason) => reasonNotice(outcome.is_problem ? "error" : "info", reason)),
     bullets(failure.notes.map(prose)),
     recoveryTable(outcome.recovery));
 }
@@ -38,7 +40,7 @@ export function openCase(failure) {
   const down = failure.outcomes.filter((outcome) => outcome.is_problem).map(({ resource }) => resource);
   show(failure.name,
     down.length > 0 && notice("error", `Left down: ${someNames(down, 12)}`),
-    Object.values(failure.unfenceable ?? {}).map((reason) => notice("error", reason.text, remedy(reason.remedy))),
+    Object.values(failure.unfenceable ?? {}).map((reason) => reasonNotice("error", reason)),
     figures(
       ["Quorum", failure.has_quorum ? "kept" : "lost"], ["Fenced", someNames(failure.fenced) || "no node"],
       ["Affected", count(failure.outcomes.length, "resource")]),

@@ -65,11 +65,11 @@ export function logLink(text, filter) {
   return may("operator") && h("a", { href: `#/log?${new URLSearchParams(filter)}` }, text);
 }
 
-/** Like `someNames`, with a link to the page of each node. A bundle's replica has no page. */
-export function someNodes(names, { limit = 6, promoted = [] } = {}) {
+/** Like `someNames`, with a link to the page of each node. A bundle's replica has no page. `remarkOn(name)` follows it. */
+export function someNodes(names, { limit = 6, remarkOn = () => null } = {}) {
   const hasPage = (name) => store.status?.nodes.some((node) => node.name === name) ?? true;
   const shown = names.slice(0, limit).map((name, index) => [
-    index > 0 && ", ", hasPage(name) ? nodeLink(name) : name, promoted.includes(name) && " (promoted)",
+    index > 0 && ", ", hasPage(name) ? nodeLink(name) : name, remarkOn(name),
   ]);
   return [shown, names.length > limit && ` and ${names.length - limit} more`];
 }
