@@ -11,6 +11,8 @@ import ha.machine
 
 DAMPENED_ORIGIN = "attrd-dampened"
 """The origin of a CIB write of dampened values. Other nodes may write the same attribute at that moment."""
+NODE_CHECK = "#node-check"
+"""The private attribute with a node's configuration check. It names resources, which ACLs may hide."""
 
 
 class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"attrd.{name}"):

@@ -15,7 +15,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from ha.attrd.msg import Attribute, Attributes
+from ha.attrd.msg import NODE_CHECK, Attribute, Attributes
 from ha.crm.msg import AddNode, Cleanup, FailResource, FollowDrill, FollowTrial, GetState, RemoveNode, State, TryChecks
 from ha.ipc.restrictions import Reach
 from ha.logd.msg import GetEvidence, GetLevels, Reopen, SetLevel
@@ -69,8 +69,8 @@ def without_details(answer: Message) -> Message:
 
 
 def _is_shared_record(attribute: Attribute) -> bool:
-    """Return True for an attribute of the whole cluster. It is stored under a name that no node can have."""
-    return attribute.node.startswith("#")
+    """Return True for a node's check, and for an attribute of the whole cluster, whose owner is not a node."""
+    return attribute.node.startswith("#") or attribute.name == NODE_CHECK
 
 
 def _without_resources(state: State) -> State:

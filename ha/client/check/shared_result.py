@@ -14,6 +14,7 @@ from functools import cache
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ha.attrd.msg import NODE_CHECK
 from ha.cib.model.version import version_of
 from ha.client.check.boot import Boot, read_boot
 from ha.client.check.fence_traps import PROGRAMS
@@ -27,7 +28,6 @@ from ha.pe.possible_nodes import possible_nodes
 from ha.pe.view import primitives
 from ha.root import Root
 
-ATTRIBUTE = "#node-check"
 LIFETIME_S = 20 * 60
 MAX_FINDINGS = 50
 MAX_TEXT_CHARACTERS = 500
@@ -63,13 +63,13 @@ class NodeCheck(Struct, frozen=True, kw_only=True):
 def load(root: Root) -> dict[str, NodeCheck]:
     """Return the records by node. Raises ClientError."""
     with connected(root, "attrd", timeout_ms=ANSWER_TIMEOUT_MS) as attrd:
-        return {each.node: _decoded(each.value) for each in attributes.query(attrd, "", ATTRIBUTE, ANSWER_TIMEOUT_MS)}
+        return {each.node: _decoded(each.value) for each in attributes.query(attrd, "", NODE_CHECK, ANSWER_TIMEOUT_MS)}
 
 
 def store(root: Root, record: NodeCheck) -> None:
     """Replace this node's record. Raises ClientError."""
     with connected(root, "attrd", timeout_ms=ANSWER_TIMEOUT_MS) as attrd:
-        shared_records.store(attrd, root.node_name(), ATTRIBUTE, record, ANSWER_TIMEOUT_MS)
+        shared_records.store(attrd, root.node_name(), NODE_CHECK, record, ANSWER_TIMEOUT_MS)
 
 
 def share(root: Root, files: str, cluster: Cluster, findings: Iterable[Problem]) -> NodeCheck:

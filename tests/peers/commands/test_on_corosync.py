@@ -16,7 +16,8 @@ from pathlib import Path
 import pytest
 from lxml import etree
 
-from ha.client.check.shared_result import ATTRIBUTE, NodeCheck
+from ha.attrd.msg import NODE_CHECK
+from ha.client.check.shared_result import NodeCheck
 from ha.client.source.shared_records import decode
 from tests.bench.corosync_stack import OursOnCorosync
 from tests.bench.lab_stack import COMMANDS
@@ -91,7 +92,7 @@ def test_status_and_check_of_a_healthy_cluster(n1):
 
 def test_every_node_checks_itself_in_the_background(n1):
     def records():
-        shown = n1.run(["attrd_updater", "--query", "--all", "--name", ATTRIBUTE], check=False).stdout
+        shown = n1.run(["attrd_updater", "--query", "--all", "--name", NODE_CHECK], check=False).stdout
         values = re.findall(r'value="([^"]+)"', shown)
         return len(values) == 3 and [decode(each, NodeCheck) for each in values]
 

@@ -8,16 +8,17 @@ import pytest
 from msgspec.structs import replace
 
 from ha.attrd.model import VALUE_LIMIT
-from ha.attrd.msg import UpdateAttribute, Updated
+from ha.attrd.msg import NODE_CHECK, Attribute, Attributes, UpdateAttribute, Updated
 from ha.client.check import background, examine, last_result, node_files, shared_result
 from ha.client.check.boot import Boot
-from ha.client.check.shared_result import ATTRIBUTE, LIFETIME_S, MAX_FINDINGS, NodeCheck, takeover_threats
+from ha.client.check.shared_result import LIFETIME_S, MAX_FINDINGS, NodeCheck, takeover_threats
 from ha.client.check.watched_files import WatchedFiles
 from ha.client.problems import error, warning
 from ha.client.source.member_reports import MemberReport
 from ha.client.status.node_checks import FIRST_CHECK_MS, node_check_findings
 from ha.client.status.reading import read_status
 from ha.crm.msg import NodeReport, State
+from ha.ipc.restricted_requests import has_details, without_details
 from ha.pe.view import view_of
 from tests.unit.cli.test_for_people import HA_CF, KEYS
 from tests.unit.fake_node import named_root, running_node
@@ -72,6 +73,12 @@ def test_only_threats_to_a_takeover_are_shared(finding, is_shared):
 )
 def test_a_resource_s_findings_depend_on_where_it_may_run(parts, expected):
     assert list(takeover_threats("n2", view(**parts), [NO_AGENT, ENABLED])) == expected
+
+
+def test_attrd_withholds_the_record_from_a_user_from_whom_acls_hide_something():
+    ordinary = Attribute("n1", "pingd", "1")
+    answer = Attributes(request_id="", attributes=[Attribute("n1", NODE_CHECK, "record"), ordinary])
+    assert has_details(answer) and without_details(answer).attributes == [ordinary]
 
 
 # The status --------------------------------------------------------------------------------------------------------
@@ -203,7 +210,7 @@ def install_agent(root):
 
 
 def test_the_command_and_the_background_store_the_same_findings(node):
-    node.attributes["n1", ATTRIBUTE] = "damaged"
+    node.attributes["n1", NODE_CHECK] = "damaged"
     assert background.refresh(node.root) == background.REPAIR_INTERVAL_S
     first = shared_result.load(node.root)["n1"]
     assert ids(first.findings) == ["agent:a,type"]
@@ -249,5 +256,5 @@ def test_a_record_fits_into_an_attribute_and_has_no_password(node):
         return f"https://me:s3cret@host/ {os.urandom(2_000).hex()}"
 
     stored = shared_result.share(node.root, "", view(), [error("worker", [str(n)], text(), text()) for n in range(300)])
-    assert len(node.attributes["n1", ATTRIBUTE]) < VALUE_LIMIT and "s3cret" not in repr(stored)
+    assert len(node.attributes["n1", NODE_CHECK]) < VALUE_LIMIT and "s3cret" not in repr(stored)
     assert f"{300 - MAX_FINDINGS} more findings on n2" in found(n2=replace(stored, expires_at_s=NOW + 1))[-1]
