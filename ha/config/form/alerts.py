@@ -9,7 +9,7 @@ from ha.cib.language.characters import unusual_character_note
 from ha.config.alert_addresses import address_fault
 from ha.config.alert_parameters import FORMAT, FORMATS, format_fault
 from ha.config.form.attribute_sets import META, PARAMS, SecretSource, pair_draft
-from ha.config.form.drafts import Draft, Item
+from ha.config.form.drafts import Draft, Item, Remarks
 from ha.config.form.fields import (
     Attribute,
     Children,
@@ -59,7 +59,7 @@ class _Shipped(Field):
             if other != agent and other in entries:
                 entries[other].complain(f"'{other}' cannot stand beside '{agent}'", "write a second alert")
         draft.set("path", SHIPPED_PATHS[agent], entries[agent].place)
-        _SELECT.read({"select": Item(Node({"attributes": Node(NO_EVENTS)}), draft.place, [])}, draft)
+        _SELECT.read({"select": Item(Node({"attributes": Node(NO_EVENTS)}), draft.place, Remarks())}, draft)
         for item in entries[agent].items():
             recipient = _RECIPIENTS[agent].read(item)
             draft.children.append(recipient)

@@ -62,22 +62,30 @@ class Draft(Struct, eq=False):
             yield from child.walk()
 
 
+class Remarks(Struct):
+    """What reading a file has found so far."""
+
+    mistakes: list[Mistake] = field(default_factory=list)
+    blanks: dict[Place, None] = field(default_factory=dict)
+    """The keys and list items that have no value, where they mean nothing by themselves. Null counts as a value."""
+
+
 class Item:
     """A value of the file with its place. Asking for the wrong shape records a mistake and returns an empty value."""
 
-    __slots__ = ("_mistakes", "blank", "former_order", "place", "value")
+    __slots__ = ("_remarks", "blank", "former_order", "place", "value")
 
-    def __init__(self, node: Node, place: Place, mistakes: list[Mistake]) -> None:
+    def __init__(self, node: Node, place: Place, remarks: Remarks) -> None:
         self.value = node.value
         self.blank = node.blank if node.value is None else None
         self.former_order = node.former_order
         self.place = place
-        self._mistakes = mistakes
+        self._remarks = remarks
 
     def complain(self, text: str, remedy: str = "") -> None:
-        self._mistakes.append(Mistake(self.place, text, remedy))
-        if len(self._mistakes) >= MAX_MISTAKES:
-            raise FormError(*self._mistakes)
+        self._remarks.mistakes.append(Mistake(self.place, text, remedy))
+        if self.mistake_count >= MAX_MISTAKES:
+            raise FormError(*self._remarks.mistakes)
 
     @property
     def is_absent(self) -> bool:
@@ -105,11 +113,13 @@ class Item:
         prefix = f"{self.place.key}." if self.place.key else ""
         entries = {}
         for key, node in self.value.items():
-            item = Item(node, Place(self.place.source, node.line, prefix + shortened(key)), self._mistakes)
+            item = Item(node, Place(self.place.source, node.line, prefix + shortened(key)), self._remarks)
             if known is not None and key not in known:
                 item.complain(f"unknown key {quoted(key)}{unusual_character_note(key)}", suggestion(key, known))
             elif with_nulls or item.blank != "null":
                 entries[key] = item
+                if item.blank and not with_nulls:
+                    self._remarks.blanks[item.place] = None
         return entries
 
     def ordered_entries(self) -> dict[str, Item]:
@@ -121,7 +131,7 @@ class Item:
             if not isinstance(item.value, dict) or len(item.value) != 1:
                 item.complain("expected one name with its settings indented below, as in '- vip: {agent: IPaddr2}'")
                 continue
-            for key, entry in Item(Node(item.value), self.place, self._mistakes).entries().items():
+            for key, entry in Item(Node(item.value), self.place, self._remarks).entries().items():
                 if entries.setdefault(key, entry) is not entry:
                     entry.complain(f"duplicate name {quoted(key)}, first used on line {entries[key].place.line}")
         return entries
@@ -136,20 +146,21 @@ class Item:
         """Return the items of a list, without those that are null or empty. Any other value counts as a list of one."""
         if not isinstance(self.value, list):
             return [] if self.value is None else [self]
-        return [
-            Item(node, Place(self.place.source, node.line, f"{self.place.key}[{index}]"), self._mistakes)
+        items = [
+            Item(node, Place(self.place.source, node.line, f"{self.place.key}[{index}]"), self._remarks)
             for index, node in enumerate(self.value)
-            if node.value is not None
         ]
+        self._remarks.blanks.update(dict.fromkeys(each.place for each in items if each.blank == "empty"))
+        return [each for each in items if each.value is not None]
 
     def as_key(self) -> Item:
         """Return the text `word` as the mapping `word:`."""
-        return Item(Node({self.text(): Node(None, self.place.line)}), self.place, self._mistakes)
+        return Item(Node({self.text(): Node(None, self.place.line)}), self.place, self._remarks)
 
     @property
     def mistake_count(self) -> int:
         """The number of mistakes so far, in the whole file."""
-        return len(self._mistakes)
+        return len(self._remarks.mistakes)
 
     def _found(self) -> str:
         if isinstance(self.value, str):

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 import copy
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from itertools import islice
 
 from lxml import etree
@@ -23,7 +23,7 @@ from ha.config.agents import Catalog
 from ha.config.form.advice import agent_of, complete_agent, complete_operations, needs_metadata
 from ha.config.form.checking import as_cib, check
 from ha.config.form.constraints import RESOURCE_ATTRIBUTES, id_words
-from ha.config.form.drafts import Draft, Item, Secret
+from ha.config.form.drafts import Draft, Item, Remarks, Secret
 from ha.config.form.export import configuration_of
 from ha.config.form.fields import POINTERS, Element
 from ha.config.form.member_order import settle_order
@@ -89,8 +89,9 @@ def add(form: Form, cib: Element, advice: Catalog | None = None) -> Merged:
 
 
 def _merge(form: Form, cib: Element, catalog: Catalog | None, *, is_adding: bool) -> Merged:
-    mistakes: list[Mistake] = []
-    given = Item(Node(form.sections), Place(form.source), mistakes).entries(SECTIONS)
+    remarks = Remarks()
+    mistakes = remarks.mistakes
+    given = Item(Node(form.sections), Place(form.source), remarks).entries(SECTIONS)
     drafts = _read_sections(given)
     expectations = list(map(read_expectation, given["expect"].items())) if "expect" in given else []
     found_secrets = list(_secrets(drafts, mistakes))
@@ -111,6 +112,7 @@ def _merge(form: Form, cib: Element, catalog: Catalog | None, *, is_adding: bool
 
     warnings = [*_null_sections(form, old), *(settle_order(drafts["resources"], old) if "resources" in drafts else ())]
     warnings += (warning for section in drafts.values() for each in section.walk() for warning in each.warnings)
+    warnings += _blank_values(remarks.blanks.keys() - {each.place for each in warnings})
 
     updater = Updater(old, drafts.values())
     built = {tag: updater.section(draft, old.find(tag), kept[tag]) for tag, draft in drafts.items()}
@@ -139,6 +141,18 @@ def _null_sections(form: Form, old: Element) -> Iterator[Mistake]:
             empty = "[]" if name == "constraints" else "{}"
             text = f"this section is null, so it stays as it is. To empty it, write '{name}: {empty}'"
             yield Mistake(Place(form.source, node.line, name), text)
+
+
+def _blank_values(places: Iterable[Place]) -> Iterator[Mistake]:
+    """Yield a warning for each key without a value, as a template leaves it for a variable that is not set.
+
+    A section gets none: it is then empty, and the plan shows what that deletes.
+    """
+    blank = sorted((each for each in places if each.key not in SECTIONS), key=lambda each: (each.line, each.key))
+    for place in blank[:MAX_MISTAKES]:
+        yield Mistake(place, "the value is missing, so nothing is set", "give one, or write null to leave it out")
+    if more := blank[MAX_MISTAKES:]:
+        yield Mistake(Place(more[0].source, more[0].line), f"further missing values: {len(more)}")
 
 
 def _raise_any(mistakes: list[Mistake]) -> None:

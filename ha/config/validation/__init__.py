@@ -19,10 +19,12 @@ from ha.config.validation.characters import character_findings
 from ha.config.validation.checks import check_findings
 from ha.config.validation.conflicts import conflict_findings
 from ha.config.validation.constraints import colocated_tags, cyclic_orders, unused_templates
+from ha.config.validation.durations import duration_findings
 from ha.config.validation.effects import effect_findings
 from ha.config.validation.finding import Finding, Kind
 from ha.config.validation.names import known_members, node_findings, resource_findings
 from ha.config.validation.node_attributes import configuration_with, misspelt_node_attributes
+from ha.config.validation.operations import operation_findings
 from ha.config.validation.parameter_values import parameter_value_findings
 from ha.config.validation.parameters import agent_findings
 from ha.config.validation.preflight import preflight_findings
@@ -85,6 +87,8 @@ def _findings(
     yield from about_agents
     yield from meta_findings(tree, catalog)
     yield from value_findings(tree)
+    yield from duration_findings(tree)
+    yield from operation_findings(tree)
     yield from check_findings(tree)
     yield from preflight_findings(tree)
     yield from resource_findings(tree)

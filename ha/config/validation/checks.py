@@ -15,6 +15,7 @@ from ha.config.remote_nodes import REMOTE
 from ha.config.validation.attributes import META, place_of
 from ha.config.validation.finding import Finding
 from ha.config.validation.tree import Pair, Tree, label
+from ha.pe.core.configuration.operations import DEFAULT_TIMEOUT_MS
 from ha.pe.model.operation_rules import is_enabled
 from ha.pe.model.resource_rules import merge_template, operations_of
 
@@ -27,8 +28,10 @@ def check_findings(tree: Tree) -> Iterator[Finding]:
     resolve = References(tree.configuration).resolve
     for resource in tree.primitives:
         pairs = [pair for pair in tree.inherited_pairs(resource, META) if pair.name in ATTRIBUTES.values()]
-        if pairs := [pair for pair in pairs if pair.value]:
-            yield from _resource_findings(tree, resource, pairs, resolve)
+        if given := [pair for pair in pairs if pair.value]:
+            yield from _resource_findings(tree, resource, given, resolve)
+        elif pairs:
+            yield _without_effect(resource, pairs[0], "it is empty, so there is no check", "set it, or remove it")
 
 
 def _resource_findings(tree: Tree, resource: Element, pairs: list[Pair], resolve: Resolve) -> Iterator[Finding]:
@@ -51,10 +54,12 @@ def _resource_findings(tree: Tree, resource: Element, pairs: list[Pair], resolve
             yield Finding("error", "value", label(resource), name, f"{place_of(resource)}: {error}", source_id=source)
         else:
             if check is not None:
-                yield from _monitor_findings(merged, check, ATTRIBUTES["timeout"] in values, resolve)
+                yield from _monitor_findings(tree, merged, check, ATTRIBUTES["timeout"] in values, resolve)
 
 
-def _monitor_findings(resource: Element, check: Check, has_timeout: bool, resolve: Resolve) -> Iterator[Finding]:
+def _monitor_findings(
+    tree: Tree, resource: Element, check: Check, has_timeout: bool, resolve: Resolve
+) -> Iterator[Finding]:
     name, place = label(resource), place_of(resource)
     intervals = ((op, interval_ms(op.get("interval"))) for op in operations_of(resource, resolve) if is_enabled(op))
     monitors = [op for op, interval in intervals if interval and consults_check(op.get("name", ""), interval)]
@@ -62,9 +67,18 @@ def _monitor_findings(resource: Element, check: Check, has_timeout: bool, resolv
         text = f"{place}: its check runs only at a start, because it has no recurring monitor"
         remedy = f"run: ha resource set {name} --monitor 10s"
         yield Finding("warning", "no-effect", name, ATTRIBUTES[check.kind], text, remedy=remedy)
-    elif has_timeout and any(0 < (milliseconds(op.get("timeout")) or 0) < check.timeout_ms for op in monitors):
+    elif has_timeout and any(0 < _timeout_ms(tree, op) < check.timeout_ms for op in monitors):
         text = f"{place}: its monitor's timeout ends the check before check-timeout does"
         yield Finding("warning", "no-effect", name, ATTRIBUTES["timeout"], text, remedy="raise the monitor's timeout")
+
+
+def _timeout_ms(tree: Tree, op: Element) -> int:
+    """Return an operation's timeout. Of several that rules choose between, the longest counts."""
+    for holder in (op, *tree.configuration.findall("op_defaults")):
+        in_sets = [pair.value for pair in tree.pairs(holder, META) if pair.name == "timeout"]
+        if texts := [holder.get("timeout", "")] if holder.get("timeout") else in_sets:
+            return max(milliseconds(text) or 0 for text in texts)
+    return DEFAULT_TIMEOUT_MS
 
 
 def _without_effect(holder: Element, pair: Pair, reason: str, remedy: str) -> Finding:

@@ -32,6 +32,9 @@ def effect_findings(tree: Tree) -> Iterator[Finding]:
     """Yield a warning for each option, attribute and fence device parameter that is set and has no effect."""
     yield from _options(tree)
     yield from _utilization(tree)
+    for location in tree.configuration.findall("constraints/rsc_location[@node='']"):
+        text = f"constraint {label(location)} has no effect: its node is empty"
+        yield Finding("warning", "no-effect", label(location), "node", text, remedy="name a node, or delete it")
     for holder in within(tree.configuration, *_META_BY_HOLDER):
         for pair in tree.pairs(holder, META):
             if not tree.is_used_elsewhere(pair):

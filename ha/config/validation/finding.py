@@ -23,6 +23,7 @@ Kind = Literal[
     "constraint",
     "no-effect",
     "parameter-value",
+    "unlikely-value",
     "character",
     "conflict",
     "enabled-at-boot",

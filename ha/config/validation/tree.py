@@ -10,6 +10,7 @@ from ha.cib.language.attribute_sets import unconditional_values
 from ha.cib.language.element import Element, children, within
 from ha.cib.language.references import References
 from ha.config.agent_metadata import Agent
+from ha.pe.model.resource_rules import operations_of
 
 RESOURCE_TAGS = ("primitive", "template", "group", "clone", "master", "bundle")
 
@@ -67,6 +68,10 @@ class Tree:
             values = unconditional_values(holder, tag, self._resolve) | values
             by_rule.update(pair.get("name") for pair in holder.iterfind(f"{tag}[rule]/nvpair"))
         return {name: value for name, value in values.items() if name not in by_rule}
+
+    def operations(self, resource: Element) -> list[Element]:
+        """Return the resource's own <op> elements."""
+        return operations_of(resource, self._resolve)
 
     def is_used_elsewhere(self, pair: Pair) -> bool:
         """Return True if a rule or an id-ref reads the pair, so that its name may be the operator's own."""

@@ -27,7 +27,9 @@ TRIAL = "trial"
 TRIAL_END = re.compile(r"until=(?P<until_s>[0-9]{1,12})$")
 """The end of that attribute's value: the Unix time at which the trial counts as abandoned."""
 
-_STOP_ON_FAIL_REFUSED = ("standby", "demote", "stop")
+NEVER_RECURRING = frozenset({"stop", "start", "demote", "promote", "reload-agent", "migrate_to", "migrate_from"})
+STOP_ON_FAIL_REFUSED = frozenset({"standby", "demote", "stop"})
+
 _PROMOTED_NAMES = ("promoted", "master")
 _ON_FAIL_WORDS = {
     "block": OnFail.BLOCK,
@@ -87,7 +89,7 @@ def settle_on_fail(operations: Sequence[Element], task: str, config: Element | N
     """
     value = meta.get("on-fail")
     word = None if value is None else value.lower()
-    if task == "stop" and word in _STOP_ON_FAIL_REFUSED:
+    if task == "stop" and word in STOP_ON_FAIL_REFUSED:
         del meta["on-fail"]
         return
     if task == "demote" and value is None:

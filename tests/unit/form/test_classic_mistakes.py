@@ -86,12 +86,31 @@ WARNINGS = [
     (one("promotable: true"), "has no action 'promote'"),
     (one("meta: {allow-migrate: true}"), "has no action 'migrate_to'"),
     (one("operations: {monitr: {interval: 5s}}"), "did you mean 'monitor'?"),
+    *((one(f"operations: {{{name}: {{interval: 10s, timeout: 5min}}}}"), f"settings of its {name} do not apply")
+      for name in ("start", "stop", "promote", "demote", "migrate_to", "migrate_from", "reload-agent", "notify")),
+    (one("monitor: [10s, {interval: 10, timeout: 1min}]"), "neither of them runs"),
+    (one("promotable: true, monitor: [5s, {interval: 5s, role: Promoted}]", "pg"), "neither of them runs"),
+    (one("operations: {stop: [timeout: 10s, timeout: 5min]}"), "only the first, a-stop, applies"),
+    (one("operations: {stop: {on-fail: standby}}"), "on-fail=standby has no effect on a stop"),
+    (one("operations: {stop: {timeout: 20000}}"), "5.6 hours, because a number without a unit means seconds"),
+    (one("operations: {stop: {timeout: 20ms}}"), "for seconds, write 20s"),
+    (one("operations: {stop: {timeout: P5M}}"), "counts months"),
+    (one("operations: {stop: {timeout: 0}}"), "does not turn the timeout off"),
+    (one("monitor: 1000"), "write 1000ms"),
+    (one("monitor: 10ms"), "for seconds, write 10s"),
+    (one("meta: {failure-timeout: 60000}"), "write 60000ms"),
+    (one("meta: {check-http: ''}"), "there is no check"),
+    (one("check: {tcp: 'a:1', timeout: 2ms}"), "for seconds, write 2s"),
+    (one("check: {tcp: 'a:1', timeout: 1min}, operations: {monitor: 10s}"), "raise the monitor's timeout"),
+    ("defaults: {operation: {timeout: 30ms}}", "for seconds, write 30s"),
+    ("options: {stonith-timeout: 60000}", "write 60000ms"),
     (one("utilization: {cpu: 1}"), "ha option set placement-strategy"),
+    (constrained("location: {resource: a, node: '', score: -INFINITY}"), "its node is empty"),
     (constrained("location: {resource: a, node: n1, role: Promoted}"), NOT_PROMOTABLE),
     (constrained("colocation: {resource: db, with: a, with-role: Master}"), NOT_PROMOTABLE),
     (constrained("colocation: {sets: [{resources: [a, db], role: Promoted}]}"), NOT_PROMOTABLE),
     (constrained("order: {first: db, first-action: promote, then: a, then-action: same}"), NOT_PROMOTABLE),
-]
+]  # fmt: skip
 
 
 @pytest.mark.parametrize(("text", "words"), WARNINGS)
@@ -109,6 +128,10 @@ def test_a_mistake_gets_one_warning_when_it_is_new(text, words):
         one("params: {ip: 192.0.2.1, cidr_netmask: 255.255.255.0}", "IPaddr"),
         one("params: {force: safe, wait: 30s, port: 'lrm://', mode: SYNC}"),
         one('description: "a\\u00a0b ", params: {state: "M\u00fcller \u6570\u636e", host: "a\\n  b\\n"}'),
+        one("operations: {start: {interval: 0, timeout: 3000}, stop: [timeout: 18000, timeout: 18000]}"),
+        one("monitor: [500ms, 3600, 86400, 10000s], meta: {failure-timeout: 0}"),
+        one("check: {tcp: 'a:1', timeout: 1min}, operations: {monitor: 10s}")
+        + "\ndefaults: {operation: {timeout: 90}}",
         one("clone: {notify: true}, meta: {notify: yes}"),
         one("promotable: {promoted-max: 2}, meta: {target-role: Promoted}", "pg"),
         one("utilization: {cpu: 1}") + "\noptions: {placement-strategy: balanced}",

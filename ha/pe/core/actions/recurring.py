@@ -21,11 +21,8 @@ from ha.pe.model.action import (
     actions_with_key,
 )
 from ha.pe.model.cluster import Action, Candidate, Node, Resource
+from ha.pe.model.operation_rules import NEVER_RECURRING
 from ha.pe.model.roles import Role, parse_role
-
-_NEVER_RECURRING = frozenset((
-    "stop", "start", "demote", "promote", "reload-agent", "migrate_to", "migrate_from",
-))  # fmt: skip
 
 
 class Recurring:
@@ -43,7 +40,7 @@ class Recurring:
 def _read(resource: Resource, element: Element) -> Recurring | None:
     interval = interval_ms(element.get("interval"))
     name = element.get("name")
-    if interval == 0 or not element.get("id") or name is None or name in _NEVER_RECURRING:
+    if interval == 0 or not element.get("id") or name is None or name in NEVER_RECURRING:
         return None
     same = [
         other
