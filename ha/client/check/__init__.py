@@ -33,6 +33,7 @@ from ha.client.source.optional import cib_errors
 from ha.config.agents import Catalog, installed_catalog, unattended_catalog
 from ha.config.watchdog_findings import watchdog_concerns
 from ha.heartbeat.model.ha_cf import HaCf, HaCfError
+from ha.pe.io.collector import paused_collector
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.document import CibError
 from ha.pe.view import view_of
@@ -84,8 +85,9 @@ def examine_unattended(root: Root) -> shared_result.NodeCheck:
 def cib_findings(root: Root, data: bytes, cluster: Cluster, catalog: Catalog | None = None) -> list[Problem]:
     """Return the findings about the CIB `data`, whose view is `cluster`. By default, every agent is asked."""
     catalog = catalog or installed_catalog(root)
-    errors = [*cib.errors(root, cluster, catalog), *cib.cycles(cluster)]
-    return list(told_apart([*errors, *cib.warnings(root, data, cluster, catalog)]))
+    with paused_collector():
+        errors = [*cib.errors(root, cluster, catalog), *cib.cycles(cluster)]
+        return list(told_apart([*errors, *cib.warnings(root, data, cluster, catalog)]))
 
 
 def before_start(root: Root, data: bytes, cluster: Cluster) -> list[Problem]:

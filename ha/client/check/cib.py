@@ -75,7 +75,7 @@ def warnings(root: Root, data: bytes, cluster: Cluster, catalog: Catalog) -> Ite
     yield from () if cluster.fencing_enabled else _without_fencing(cluster, is_pair=is_pair(root, cluster))
     active = _active(cluster)
     for configuration in cluster.document.root.findall("configuration"):
-        for each in validation.validate(configuration, catalog, offline=chosen_file() is not None):
+        for each in validation.validate(configuration, catalog, offline=chosen_file() is not None, with_cycles=False):
             if not _is_reported(each) and not _is_error(each, active):
                 yield _finding(each, is_error=False)
     yield from (*traps(cluster), *fence_traps(data))

@@ -43,17 +43,13 @@ class ResourceChecks:
 
     def command_errors(self, root: Root) -> Iterator[Problem]:
         """Yield an error for each command that this node needs and would not run."""
-        for name, check in self.valid.items():
-            if check.kind != "command":
-                continue
-            try:
-                find_command(root, check.target)
-            except CommandError as failure:
-                is_hidden = isinstance(failure.__cause__, PermissionError)  # only from this user
-                node = self._cluster.node(root.node_name())
-                if not is_hidden and node is not None and node.name in self.possible_nodes[name]:
-                    text = f"the check of {name} fails on this node: {failure}"
-                    yield error("check", [name, node.name], text, COMMAND_REMEDY)
+        commands = {name: check.target for name, check in self.valid.items() if check.kind == "command"}
+        obstacles = {command: _obstacle(root, command) for command in set(commands.values())}
+        node = self._cluster.node(root.node_name()) if commands else None
+        for name, command in commands.items():
+            if obstacles[command] and node is not None and node.name in self.possible_nodes[name]:
+                text = f"the check of {name} fails on this node: {obstacles[command]}"
+                yield error("check", [name, node.name], text, COMMAND_REMEDY)
 
     def remote_warnings(self) -> Iterator[Problem]:
         """Yield a warning for each resource with a check that may run on a remote or guest node."""
@@ -74,6 +70,15 @@ class ResourceChecks:
     @cached_property
     def possible_nodes(self) -> dict[str, frozenset[str]]:
         return possible_nodes(self._cluster)
+
+
+def _obstacle(root: Root, command: str) -> str:
+    """Return why a command cannot run on this node, or "". One that only this user may not see counts as working."""
+    try:
+        find_command(root, command)
+    except CommandError as failure:
+        return "" if isinstance(failure.__cause__, PermissionError) else str(failure)
+    return ""
 
 
 def _may_have_check(resource: Resource) -> bool:

@@ -44,17 +44,19 @@ def validate(
     *,
     nodes: Iterable[str] = (),
     offline: bool = False,
+    with_cycles: bool = True,
 ) -> list[Finding]:
     """Return the findings for a `<configuration>` element.
 
     A mistake that the configuration `before` has too is only a warning, and is marked `existing`. `nodes` names cluster
     nodes that the CIB does not list yet. `offline` is for a CIB file: only unknown resources and bad values are errors.
+    The search for order cycles is slow, so a caller that has made it already can turn off `with_cycles`.
     """
     nodes = tuple(nodes)
-    findings = list(_findings(configuration, catalog, nodes, before))
+    findings = list(_findings(configuration, catalog, nodes, before, with_cycles))
     existing: set[tuple[str, ...]] = set()
     if findings and before is not None:
-        existing = {each.identity for each in _findings(before, catalog, nodes, None)}
+        existing = {each.identity for each in _findings(before, catalog, nodes, None, with_cycles)}
     weighed = []
     for finding in findings:
         if finding.identity in existing:
@@ -78,7 +80,7 @@ def validate_node_attribute(node: str, name: str, value: str) -> list[Finding]:
 
 
 def _findings(
-    configuration: Element, catalog: Catalog, nodes: tuple[str, ...], before: Element | None
+    configuration: Element, catalog: Catalog, nodes: tuple[str, ...], before: Element | None, with_cycles: bool
 ) -> Iterator[Finding]:
     tree = Tree(configuration)
     members = known_members(tree, nodes, before)
@@ -95,7 +97,7 @@ def _findings(
     yield from alert_findings(configuration)
     yield from colocated_tags(configuration)
     yield from unused_templates(configuration)
-    yield from cyclic_orders(configuration)
+    yield from cyclic_orders(configuration) if with_cycles else ()
     yield from character_findings(configuration)
     yield from parameter_value_findings(tree, catalog)
     yield from conflict_findings(tree, catalog)
