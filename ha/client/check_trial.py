@@ -88,9 +88,9 @@ def gap_of(member: MemberReport, relay: MemberReport) -> str:
     """Return why a member must not be asked through the crmd of this node, or "" if it may be."""
     if member.gap is not None:
         return _GAPS[member.gap]
-    if member.release.startswith("0.3."):
+    if member.is_before_0_4:
         return _EARLIER_RELEASE
-    if relay.gap is not None or relay.release.startswith("0.3."):
+    if relay.gap is not None or relay.is_before_0_4:
         return _GAPS["not asked"]
     return ""
 
