@@ -8,17 +8,19 @@ disk and `ha config check`.
 
 from __future__ import annotations
 
-from functools import partial
 from typing import TypeVar
 
 from msgspec.structs import replace
 
-from ha.ccm.msg import GetMembership, GetRing, GetVoting, MembershipEvent, RingStatus, View, Voting
+from ha.ccm.msg import GetMembership, GetRing, GetVoting, MembershipEvent, RingStatus, Voting
 from ha.cib.msg import GetStorage, Storage
-from ha.client.forecast.settings import Settings, VoteQuorum, settings_of
+from ha.client.forecast.digest import digest_of, is_at_rest, needs_forecast
+from ha.client.forecast.making import make_forecast
+from ha.client.forecast.settings import VoteQuorum, settings_of
 from ha.client.source.member_reports import reports_from
 from ha.client.status.corosync import Corosync
 from ha.client.status.disks import disk_problems, faults_of
+from ha.client.status.members import online_members
 from ha.client.status.observations import Observations
 from ha.corosync.core.membership.operators import voting
 from ha.crm.core.member.node_reports import DISKS, Answer, report_of
@@ -26,6 +28,7 @@ from ha.crm.msg import GetState, State
 from ha.heartbeat.msg import GetNodes, Nodes
 from ha.lrm.msg import Account, GetAccount
 from ha.machine import Client, Local, Message
+from ha.pe.model.cluster import Cluster
 from ha.rmd.msg import GetWorkers, Workers
 from ha.sim import stack
 from ha.sim.node import Node
@@ -60,11 +63,25 @@ def observe(world: World, node: Node, members: list[str]) -> Observations:
         dc=states.get(states[node.name].dc) if states else None,
         fencing=_ask(node, "stonithd", GetFencingStatus(request_id=""), FencingStatus),
         reports=reports,
-        read_settings=partial(_settings_on, world, node.name, members, view),
         causes=tuple(disk_problems(faults, view)),
         corosync=Corosync(_ask(node, "ccm", GetRing(), RingStatus), view) if _is_on_corosync(world) else None,
         has_tie_breaker=bool(world.options.get("tie_breaker")),
     )
+
+
+def with_forecast(world: World, node: Node, cluster: Cluster, observed: Observations) -> Observations:
+    """Add the forecast that `ha.client.forecast.background` would have stored for this cluster."""
+    nodes, options = tuple(world.nodes), world.options
+    ha_cf = stack.settings(Setup(node=node.name, nodes=nodes, boot_id="", options=options))
+    corosync = VoteQuorum(stack.corosync_settings(nodes, options).two_node) if _is_on_corosync(world) else None
+    membership = _ask(node, "ccm", GetMembership(), MembershipEvent)
+    members, view = tuple(online_members(cluster)), None if membership is None else membership.view
+    settings = settings_of(ha_cf, int(options.get("watchdog", 0)), corosync, members, view)
+    forecast = None
+    if needs_forecast(cluster) and is_at_rest(cluster):
+        fencing = observed.fencing
+        forecast = make_forecast(cluster, replace(settings, fencing=fencing), digest_of(cluster, fencing))
+    return replace(observed, forecast=forecast, read_settings=lambda: settings)
 
 
 def _is_on_corosync(world: World) -> bool:
@@ -78,14 +95,6 @@ def _voting(world: World, node: Node) -> Voting | None:
     corosync = corosync_of(world)
     votes = corosync.votes_on(node.name) if "ccm" in node.processes else None
     return None if votes is None else voting(corosync.settings, votes)
-
-
-def _settings_on(world: World, node: str, members: list[str], view: View | None) -> Settings:
-    """Return what `ha.client.forecast.settings.live_settings` reads on a node."""
-    nodes, options = tuple(world.nodes), world.options
-    ha_cf = stack.settings(Setup(node=node, nodes=nodes, boot_id="", options=options))
-    corosync = VoteQuorum(stack.corosync_settings(nodes, options).two_node) if _is_on_corosync(world) else None
-    return settings_of(ha_cf, int(options.get("watchdog", 0)), corosync, tuple(members), view)
 
 
 def _state_with_report(world: World, node: Node) -> State | None:

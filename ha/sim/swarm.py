@@ -451,9 +451,11 @@ class Swarm:
             await_monitors(self.world, self._monitors(self._cib()))
 
     def _check_health(self) -> None:
-        status = self.verdicts.expect_health(self.counted()) if self.configuration else None
-        if status is not None and self.survival is not None:
-            self.survival.check(status)
+        if not self.configuration:
+            return
+        self.verdicts.expect_health(self.counted())
+        if self.survival is not None:
+            self.survival.check(self.verdicts.status_on(self.world.nodes[self.counted()[0]], with_losses=True))
 
     def _monitors(self, cib: etree._Element) -> list[Monitor]:
         return agent_monitors(cib, self.world.nodes.values())

@@ -16,18 +16,17 @@ from collections.abc import Callable, Sequence
 from lxml import etree
 from msgspec.structs import replace
 
-from ha.client.forecast.record import NEEDS_NODE, NO_FAILOVER, SUSPENDED
 from ha.client.status.members import online_members
 from ha.client.status.model import Status
 from ha.client.status.observations import Observations
-from ha.client.status.verdict import concluded, judge
+from ha.client.status.verdict import judge
 from ha.pe.model.cluster import Cluster
 from ha.pe.view import view_of
 from ha.sim.adapters.cib import segments
 from ha.sim.agenda import MS
 from ha.sim.cluster import QUIET_MS
 from ha.sim.node import Node
-from ha.sim.observing import observe
+from ha.sim.observing import observe, with_forecast
 from ha.sim.truth import Truth
 from ha.sim.world import Violation, World
 
@@ -66,38 +65,37 @@ class Verdicts:
         else:
             agenda.at(min(due_us, agenda.now_us + QUIET_MS * MS), lambda: self._wait(due_us, activity_us))
 
-    def expect_health(self, members: Sequence[str]) -> Status | None:
-        """Compare on one of these nodes, in a cluster that has converged. Return the status, if one can be asked."""
-        return self._compare(members, is_converged=True)
+    def expect_health(self, members: Sequence[str]) -> None:
+        """Compare on one of these nodes, in a cluster that has converged."""
+        self._compare(members, is_converged=True)
 
-    def status_on(self, node: Node) -> Status:
-        """Return what `ha status` shows on this node now."""
+    def status_on(self, node: Node, *, with_losses: bool = False) -> Status:
+        """Return what `ha status` shows on this node now. `with_losses` adds the DC's forecast, which is expensive."""
         now_us = self._world.agenda.now_us
         cluster = view_of(_cib_of(node), (node.clock.instant(now_us) + node.clock.wall_offset_ms(now_us)) // 1000)
-        return self.judge(cluster, observe(self._world, node, online_members(cluster)))
+        observed = observe(self._world, node, online_members(cluster))
+        return self.judge(cluster, with_forecast(self._world, node, cluster, observed) if with_losses else observed)
 
-    def _compare(self, names: Sequence[str], *, is_converged: bool) -> Status | None:
+    def _compare(self, names: Sequence[str], *, is_converged: bool) -> None:
         nodes = [node for name in names if _can_be_asked(node := self._world.nodes[name])]
         if not nodes:
-            return None
+            return
         node = nodes[self.compared.total() % len(nodes)]
         cib = etree.fromstring(_cib_of(node))
         truth = Truth(self._world, cib)
         faults = truth.faults()
         if not (faults or is_converged):
-            return None
+            return
         status = self.status_on(node)
         self.compared[status.verdict] += 1
-        found = _without_forecast(status)
         if faults:
-            is_right = found.verdict != "well" and (truth.has_overrides or _raises_alarm(found))
+            is_right = status.verdict != "well" and (truth.has_overrides or _raises_alarm(status))
         else:
-            is_right = self._fits_health(found, truth, cib)
+            is_right = self._fits_health(status, truth, cib)
         if not is_right:
             shown = [*(each.text for each in status.problems), *status.unchecked, *status.waiting]
             truly = "; ".join(faults) or "all is well"
             raise Violation("verdict", f"{truly}, but the verdict on {node.name} is {status.verdict!r}: {shown}")
-        return status
 
     def _fits_health(self, status: Status, truth: Truth, cib: etree._Element) -> bool:
         if status.verdict == "well" or (status.verdict == "unchecked" and not truth.is_checkable()):
@@ -107,12 +105,6 @@ class Verdicts:
             return not _raises_alarm(replace(status, problems=others))
         may_warn = truth.has_overrides or not truth.has_fencing or status.restarting or cib.xpath(FAILURES)
         return bool(may_warn) and not _raises_alarm(status)
-
-
-def _without_forecast(status: Status) -> Status:
-    """Return the status without the warnings about a further loss, which `ha.sim.survival` tests."""
-    others = [each for each in status.problems if each.code not in (NO_FAILOVER, SUSPENDED, NEEDS_NODE)]
-    return concluded(status, (*others, *status.unchecked))
 
 
 def _can_be_asked(node: Node) -> bool:

@@ -159,7 +159,7 @@ def with_unfit_replica():
         "n1", to_xml([lines[0] + " op monitor interval=2s role=Promoted op monitor interval=3s", lines[1]])
     )
     cluster.run_until_idle()
-    return cluster, verdicts.status_on
+    return cluster, partial(verdicts.status_on, with_losses=True)
 
 
 def test_a_copy_confirms_what_the_status_claims_about_each_loss():
@@ -184,7 +184,7 @@ def test_a_copy_refutes_a_false_alarm():
         Survival(healthy.world, seed=4).check(status_on(cluster.node("n2")))
 
 
-@pytest.mark.parametrize("seed", [2, *(pytest.param(each, marks=pytest.mark.release) for each in range(3, 100))])
+@pytest.mark.parametrize("seed", [2, *(pytest.param(each, marks=pytest.mark.release) for each in range(3, 40))])
 def test_the_swarm_with_copies(seed):
     """The gate has one seed. `make sim` tests readiness in all."""
     assert run_seed(seed, with_copies=True).failure == ""

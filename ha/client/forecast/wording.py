@@ -68,7 +68,9 @@ def _warning(threats: Sequence[_Threat], before: Mapping[str, Placement]) -> Pro
     text = f"if {_any_of(alike)} fails, {' and '.join(effects)}: {first.cause}"
     if others := [each for each in threats if each.cause != first.cause]:
         text += f" (likewise if {_any_of(others)} fails)"
-    return warning(first.code, [first.subject], text, first.remedy)
+    hit = (service_of(before[name]) for each in threats for name in each.primitives if name != QUORUM)
+    among = hit if first.code == NO_FAILOVER else ()  # an acceptance must not cover a further service
+    return warning(first.code, [first.subject], text, first.remedy, among=among)
 
 
 def _any_of(threats: Iterable[_Threat]) -> str:

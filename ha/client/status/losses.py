@@ -23,7 +23,7 @@ from ha.client.status.observations import Observations
 from ha.pe.model.cluster import Cluster
 from ha.pe.view import is_there, primitives
 
-SMALL = 100
+SMALL = 60
 """The most instances times nodes that the status rehearses itself."""
 PENDING = "the rehearsal of each node's loss is pending, because the cluster has changed; to run it now: ha rehearse"
 NOT_ON_DC = "the loss of each node was not rehearsed, because the DC runs an earlier release; to do it: ha rehearse"
