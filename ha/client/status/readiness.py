@@ -6,7 +6,7 @@ Its problems are warnings, because the services still run. So `ha status --check
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 
 from ha.client.status.alerts import delivery_findings
 from ha.client.status.live_readiness import live_findings
@@ -26,9 +26,10 @@ def readiness_findings(cluster: Cluster, observed: Observations) -> Iterator[Fin
     yield from delivery_findings(cluster, observed)
 
 
-def readiness_of(status: Status, findings: Iterable[Finding], *, sees_all: bool = True) -> Readiness:
-    """Return the readiness of a concluded status, which has these findings about readiness, fencing and workers.
+def readiness_of(status: Status, *, is_complete: bool, sees_all: bool = True) -> Readiness:
+    """Return the readiness of a concluded status.
 
+    `is_complete` is False if a part of readiness, fencing or the workers could not be checked.
     `sees_all` is False for a CIB file and under ACLs, where a resource may only seem to be missing.
     """
     if any(each.check in ("readiness", "fencing") or each.code in _NO_RECOVERY for each in status.problems):
@@ -43,4 +44,4 @@ def readiness_of(status: Status, findings: Iterable[Finding], *, sees_all: bool 
     if has_error or any(each.is_missing for each in status.resources):
         return "not-ready"
     is_unanswered = any(each.code in NO_ANSWER for each in (*status.problems, *status.accepted_warnings))
-    return "unknown" if status.is_busy or is_unanswered or any(isinstance(each, str) for each in findings) else "ready"
+    return "ready" if is_complete and not status.is_busy and not is_unanswered else "unknown"

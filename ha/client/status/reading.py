@@ -234,7 +234,7 @@ def _pair_status(root: Root) -> Status:
     unchecked = f"without a CRM, no resource is monitored, and the workers on {holding.peer} cannot be asked"
     causes = (*local.worker_problems(root, down), *disk_problems(_disk_faults(root, {}, asks_cib=False), None))
     status = concluded(replace(status, nodes=nodes), (*causes, *status.problems, *last, unchecked))
-    return replace(status, readiness=readiness_of(status, [unchecked]))
+    return replace(status, readiness=readiness_of(status, is_complete=False))
 
 
 def _view(cib: bytes) -> Cluster:

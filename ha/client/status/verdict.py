@@ -85,8 +85,8 @@ def judge(cluster: Cluster, observed: Observations) -> Status:
     if observed.is_cib_partial:  # another acceptance may name a hidden resource, whose warning only seems absent
         status = replace(status, accepted=tuple(each for each in status.accepted if each.problem is not None))
     sees_all = observed.node is not None and not observed.is_cib_partial
-    result = readiness_of(status, (*workers, *fencing, *readiness), sees_all=sees_all)
-    return replace(status, readiness="unknown" if result == "ready" and not outlook.is_known else result)
+    is_complete = outlook.is_known and not any(isinstance(each, str) for each in (*workers, *fencing, *readiness))
+    return replace(status, readiness=readiness_of(status, is_complete=is_complete, sees_all=sees_all))
 
 
 def concluded(status: Status, findings: Sequence[Finding], acceptances: Iterable[Acceptance] = ()) -> Status:
