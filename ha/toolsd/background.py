@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from ha import system_calls
+from ha.cib.io.reader import CibReader, SharedMemoryError
 from ha.client.check import watched_files
-from ha.client.source.generation import cib_generation
 from ha.rmd.io import child, image
 from ha.toolsd import producer_process
 from ha.toolsd.model import Demote, Exit, Failed, Kill, Result, Run, Sample, TakeSample, Upgraded
@@ -38,13 +38,14 @@ class BackgroundWork:
 
     def open(self, loop: Loop) -> None:
         self._loop = loop
+        self._cib = CibReader(loop.root)
         self._files = watched_files.WatchedFiles(loop.root)
 
     def execute(self, operation: str, request: object) -> None:
         match request:
             case TakeSample(with_files):
                 files = self._files.stamp() if with_files else None
-                self._loop.finish(operation, Sample(cib_generation(self._loop.root), files))
+                self._loop.finish(operation, Sample(self._generation(), files))
             case Run() if not image.is_current():
                 self._loop.finish(operation, Exit(Upgraded()))
             case Run():
@@ -61,6 +62,13 @@ class BackgroundWork:
         """Kill the processes, without waiting for them."""
         for group in self._groups.values():
             _kill(group)
+        self._cib.close()
+
+    def _generation(self) -> int:
+        try:
+            return self._cib.generation()
+        except SharedMemoryError:
+            return 0  # toolsd's stanza names a user who may not read the CIB, so no producer could work
 
     def _fork(self, operation: str, run: Run) -> None:
         """Start the process, which writes its Result to a file in memory. Raises OSError."""

@@ -35,12 +35,14 @@ from ha.toolsd.model import (
 )
 
 SAMPLE_MS = 1_200
-"""The interval of samples. The CIB is quiet if two in a row are equal."""
+"""The interval of samples while a producer waits. The CIB is quiet if it is unchanged for this long."""
+IDLE_SAMPLE_MS = 2_400
 RUNNING_SAMPLE_MS = 200
 """The interval while a process has yet to be demoted."""
-FILES_SAMPLE_MS = 3_600
+FILES_SAMPLE_MS = 4_800
 MAX_UNQUIET_MS = 30_000
 BUSY_RETRY_MS = 2_000
+"""After one producer has found the cluster busy, none starts for this long."""
 FIRST_RETRY_MS = 5_000
 """The wait after a failure. It doubles with each further one."""
 MAX_RETRY_MS = 300_000
@@ -61,6 +63,7 @@ NEVER: Instant = 2**62
 class _Job(Struct):
     producer: Producer
     wanted_at: Instant = 0
+    started_at: Instant = 0
     not_before: Instant = 0
     paid_at: Instant = 0
     """When its share will have covered the processor time that it has used."""
@@ -70,7 +73,6 @@ class _Job(Struct):
 
 class _Process(Struct):
     wanted_at: Instant
-    deadline: Instant
     is_demoted: bool = False
     is_killed: bool = False
 
@@ -84,6 +86,7 @@ class Schedule:
         self._generation, self._files = 0, ""
         self._files_due_at: Instant = 0
         self._quiet_at: Instant = 0
+        self._busy_until: Instant = 0
         self._wall_ms: int | None = None
         self._is_dc = False
         self._is_upgraded = False
@@ -123,14 +126,17 @@ class Schedule:
             if sample.files != self._files:
                 self._files = sample.files
                 self._want([job for job in jobs if job.producer.watches_files])
+        if ready := [job for job in jobs if job.run is None and self._may_start(job)]:
+            self._start(min(ready, key=lambda job: job.started_at))  # one fork at a time, so that calls are not held up
         for job in jobs:
-            if job.run is None and self._may_start(job):
-                self._start(job)
-            elif job.run is not None and now >= job.run.deadline and not job.run.is_killed:
+            is_late = now >= job.started_at + job.producer.time_limit_s * 1000
+            if job.run is not None and is_late and not job.run.is_killed:
                 job.run.is_killed = True
                 self._outbox.emit(Execute(f"kill {job.producer.name}", Kill(job.producer.name)))
-        is_watching = any(job.run is not None and not job.run.is_demoted for job in jobs)
-        self._outbox.arm_in("sample", RUNNING_SAMPLE_MS if is_watching else SAMPLE_MS)
+        if any(job.run is not None and not job.run.is_demoted for job in jobs):
+            self._outbox.arm_in("sample", RUNNING_SAMPLE_MS)
+        else:
+            self._outbox.arm_in("sample", SAMPLE_MS if any(job.wanted_at <= now for job in jobs) else IDLE_SAMPLE_MS)
 
     def _want(self, jobs: list[_Job]) -> None:
         for job in jobs:
@@ -142,12 +148,12 @@ class Schedule:
         delay_ms = MEMBER_DELAY_MS if job.producer.is_for_dc and not self._is_dc else 0
         quiet_at = min(max(job.wanted_at, self._quiet_at), job.wanted_at + MAX_UNQUIET_MS)
         affordable_at = job.paid_at - CPU_BURST_MS * 100 // CPU_PERCENT
-        return self._outbox.now >= max(quiet_at + delay_ms, job.not_before, affordable_at)
+        return self._outbox.now >= max(quiet_at + delay_ms, job.not_before, affordable_at, self._busy_until)
 
     def _start(self, job: _Job) -> None:
         now, producer = self._outbox.now, job.producer
         is_overdue = producer.busy_timeout_ms is not None and now - job.wanted_at >= producer.busy_timeout_ms
-        job.run, job.wanted_at = _Process(job.wanted_at, now + producer.time_limit_s * 1000), NEVER
+        job.run, job.started_at, job.wanted_at = _Process(job.wanted_at), now, NEVER
         self._outbox.emit(Execute(producer.name, Run(producer, even_if_busy=is_overdue)))
         if is_overdue:
             self._demote(job)
@@ -171,7 +177,7 @@ class Schedule:
             case NotDc():
                 self._set_role(job, is_dc=False)
             case Busy():
-                job.wanted_at, job.not_before = run.wanted_at, now + BUSY_RETRY_MS
+                job.wanted_at, self._busy_until = run.wanted_at, now + BUSY_RETRY_MS
             case Upgraded():
                 if not self._is_upgraded:
                     text = "the installed code has changed, so the checks of readiness pause until the node is reloaded"

@@ -9,7 +9,7 @@ from ha.cib import schema
 from ha.cli import entry
 from ha.rmd.io import image
 from ha.root import Root
-from ha.shell import run_worker
+from ha.shell import BeatTimes, run_worker
 from ha.toolsd.background import BackgroundWork
 from ha.toolsd.calls import SERVED
 from ha.toolsd.core import Schedule
@@ -21,8 +21,11 @@ for _command in sorted(SERVED):
     importlib.import_module(entry.locate_command(_command)[0])
 schema.load()
 
+BEAT = BeatTimes(interval_ms=1_200, warntime_ms=2_400, deadline_ms=3_000)
+"""On a loaded node, a fork can exceed the usual deadline. A frozen toolsd delays a command only by 250 ms."""
+
 
 def main(root: Root) -> int:
     """Run until rmd ends it, and return the exit status."""
     adapters = (CallListener(image.is_current), BackgroundWork())
-    return run_worker("toolsd", Schedule(PRODUCERS), root=root, adapters=adapters)
+    return run_worker("toolsd", Schedule(PRODUCERS), root=root, adapters=adapters, beat=BEAT)

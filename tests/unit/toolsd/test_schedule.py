@@ -66,18 +66,18 @@ class Node:
 @pytest.fixture
 def node():
     started = Node()
-    assert started.run(3) == ["check", "rehearsal"]
+    assert started.run(5) == ["check", "rehearsal"]
     return started
 
 
 def test_an_idle_node_calls_each_producer_only_when_it_has_asked(node):
     assert node.run(890) == []
-    assert node.run(15) == ["check", "rehearsal"]
+    assert node.run(17) == ["check", "rehearsal"]
 
 
 def test_nothing_starts_without_a_cib_or_before_the_first_delay():
     node = Node(Producer("late", "", first_delay_ms=10_000))
-    assert node.run(9) == [] and node.run(3) == ["late"]
+    assert node.run(9) == [] and node.run(5) == ["late"]
     node.generation = 0
     assert node.run(2_000) == []
 
@@ -86,20 +86,20 @@ def test_a_burst_of_changes_gives_one_call_when_it_is_over(node):
     node.changes_always = True
     assert node.run(20) == []
     node.changes_always = False
-    assert node.run(3) == ["check", "rehearsal"]
+    assert node.run(5) == ["check", "rehearsal"]
     assert node.run(100) == []
 
 
 def test_a_changed_file_calls_only_the_producer_that_watches_it(node):
     node.files = "b"
-    assert node.run(4) == ["check"]
+    assert node.run(7) == ["check"]
 
 
 def test_a_jump_of_the_clock_calls_all(node):
     node.step(Wall(50))
     assert node.run(2) == []
     node.step(Wall(3_600_000))
-    assert node.run(2) == ["check", "rehearsal"]
+    assert node.run(5) == ["check", "rehearsal"]
 
 
 @pytest.mark.parametrize("cpu_ms", [10, 3_000, 60_000])
@@ -114,10 +114,10 @@ def test_a_busy_cluster_is_never_rehearsed_and_checked_only_late_at_the_lowest_p
     node.is_idle, node.hanging = False, {"check"}
     node.generation += 1
     assert node.run(59) == []
-    assert node.run(10) == ["check"] and node.signals == [Demote("check")]
+    assert node.run(15) == ["check"] and node.signals == [Demote("check")]
     assert "rehearsal" not in node.run(3_000)
     node.is_idle = True
-    assert "rehearsal" in node.run(4)
+    assert "rehearsal" in node.run(7)
 
 
 def test_a_change_demotes_a_running_process_at_once_and_calls_it_again_afterwards(node):
@@ -130,12 +130,12 @@ def test_a_change_demotes_a_running_process_at_once_and_calls_it_again_afterward
     assert node.signals == [Demote("rehearsal")]
     assert node.run(10) == ["check"]
     node.step(Finished("rehearsal", Exit(Refreshed(900, True))))
-    assert node.run(2) == ["rehearsal"]
+    assert node.run(5) == ["rehearsal"]
 
 
 def test_a_hanging_producer_is_killed_and_retried_while_the_other_goes_on(node):
     node.hanging, node.files = {"check"}, "b"
-    assert node.run(5) == ["check"]
+    assert node.run(7) == ["check"]
     node.generation += 1
     assert node.run(5) == ["rehearsal"]
     assert node.run(65) == ["check"] and Kill("check") in node.signals
@@ -154,22 +154,22 @@ def test_failures_back_off_and_only_a_first_expected_one_is_no_warning(node):
 def test_a_member_forks_for_the_dc_s_producers_only_once_it_is_the_dc():
     node = Node()
     node.is_dc = False
-    assert node.run(3) == ["check"]
+    assert node.run(7) == ["check"]
     node.generation += 1
     node.run(2_000)
     assert set(node.forks) == {"check"}
     node.is_dc = True
     node.generation += 1
-    assert node.run(4) == ["check", "rehearsal"]
+    assert node.run(7) == ["check", "rehearsal"]
 
 
 def test_a_new_dc_rehearses_although_its_check_hangs():
     node = Node()
     node.is_dc = False
-    node.run(3)
+    node.run(5)
     node.is_dc, node.hanging = True, {"check"}
     node.generation += 1
-    assert node.run(15) == ["check", "rehearsal"]
+    assert node.run(17) == ["check", "rehearsal"]
 
 
 def test_after_an_upgrade_nothing_is_called_and_that_is_logged_once(node):
