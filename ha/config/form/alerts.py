@@ -100,7 +100,9 @@ class _Format(Field):
         elif "params" in entries and isinstance(entries["params"].value, list):
             item.complain("'format' cannot stand beside a list of sets in 'params'", "move it into one of the sets")
         elif not sets:
-            PARAMS.read({"params": Item(Node({FORMAT: Node(item.value, item.place.line)}), item.place, [])}, draft)
+            PARAMS.read(
+                {"params": Item(Node({FORMAT: Node(item.value, item.place.line)}), item.place, Remarks())}, draft
+            )
             draft.children.insert(0, draft.children.pop())
         elif any(pair.attributes.get("name") == FORMAT for pair in sets[0].children):
             item.complain("the format is also given in 'params'", "delete it there")
