@@ -44,7 +44,7 @@ export function fenceTestButton(kind = "") {
   });
 }
 
-const OUTCOMES = { ok: ["ok", "could run"], failed: ["error", "could not run"], unchecked: ["neutral", "not checked", "unknown"] };
+const OUTCOMES = { ok: ["ok", "could run"], failed: ["error", "failed"], unchecked: ["neutral", "not checked", "unknown"] };
 
 function resultItem({ resource, node, outcome, is_running: isRunning, problems, notes, unchecked }) {
   const look = outcome === "ok" && isRunning ? ["ok", "runs there"] : OUTCOMES[outcome];

@@ -4,6 +4,7 @@
 import { badge, checkbox, notice, prose, table } from "./components.js";
 import { h } from "./dom.js";
 import { count } from "./format.js";
+import { bullets } from "./views/parts.js";
 
 const MINOR_OPERATIONS = ["monitor", "notify", "meta-data", "delete", "cancel"];
 const INTERRUPTIONS = ["stop", "demote", "fence"];
@@ -42,7 +43,7 @@ function stepTable(label, steps) {
 
 function warningsOf({ warnings = [], failed_checks: failed = [] }) {
   return [
-    failed.length > 0 && h("div", { role: "alert" }, notice("error", "A check was tried, and has failed", failed.map(paragraph))),
+    failed.length > 0 && h("div", { role: "alert" }, notice("error", "A check was tried, and has failed", bullets(failed.map(prose)))),
     warnings.filter((text) => !failed.includes(text)).map(warningNotice),
   ];
 }

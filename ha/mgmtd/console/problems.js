@@ -17,7 +17,7 @@ function controlRow(...controls) {
 
 /** Return a reason of an explanation or a rehearsal, with its remedies. */
 export function reasonNotice(tone, reason) {
-  return notice(tone, reason.text, remedy(reason.remedy), controlRow(remedyControls(reason)));
+  return notice(tone, reason.text, remedy(reason.remedy), controlRow(remedyControls(reason, { isReason: true })));
 }
 
 function problemItem(problem) {

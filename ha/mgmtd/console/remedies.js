@@ -32,6 +32,7 @@ const explain = ({ resources }) => resources.map((id) => link("viewer", `Explain
 const showNodes = ({ nodes }) => nodes.map(({ name }) => link("viewer", `Show ${name}`, url`#/nodes/${name}`));
 const incidents = () => link("viewer", "Show the incidents", "#/incidents");
 const fencing = () => link("viewer", "Show fencing", "#/fencing");
+const constraints = () => link("viewer", "Show the constraints", "#/constraints");
 const addDevice = () => link("admin", "Add a fence device", "#/new/device");
 const edit = ({ resources }) => resources.slice(0, 1).map((id) => link("admin", `Edit ${id}`, url`#/edit/resources/${id}`));
 const editOptions = () => link("admin", "Edit the cluster options", "#/options");
@@ -57,11 +58,11 @@ function endMaintenance({ nodes }) {
     .map(({ name }) => verb("nodes", "maintenance", name, `End the maintenance of ${name}`, { on: false }));
 }
 
-/** Clear the moves and bans that the problem is, or that are placed on its resources or named among its subjects. */
-function clear({ problem, status }) {
+/** Clear the moves and bans of the problem's resources: on its nodes, or on all if it names none. */
+function clear({ nodes, resources, status }) {
   const placed = allProblems(status).filter(({ code }) => code === "placed-by-hand");
-  const concerns = ({ id, subjects: [resource, , constraint] }) => (problem.code === "placed-by-hand"
-    ? id === problem.id : problem.subjects.includes(resource) || problem.subjects.includes(constraint));
+  const concerns = ({ subjects: [resource, node] }) =>
+    resources.includes(resource) && (!nodes.length || nodes.some(({ name }) => name === node));
   return placed.filter(concerns).slice(0, MAX_SUBJECTS).map(({ subjects: [resource, node, constraint] }) => {
     const what = constraint.startsWith("cli-ban-") ? `ban of ${resource} from` : `move of ${resource} to`;
     return verb("resources", "clear", resource, `Clear the ${what} ${node}`, { node });
@@ -87,7 +88,8 @@ const TABLE = [
   [["node-maintenance"], [endMaintenance]],
   [["cluster-maintenance"], [endClusterMaintenance]],
   [["all-stopped"], [unsetOption("Let the resources run", "stop-all-resources")]],
-  [["placed-by-hand", "kept-away"], [clear]],
+  [["placed-by-hand"], [clear]],
+  [["kept-away", "not-allowed"], [constraints]],
   [["target-role"], [start]],
   [["operation-failed", "failed-too-often", "resource-blocked"], [cleanUp, explain, log]],
   [["resource-not-running", "instances-missing", "not-promoted", "multiple-active", "action-blocked"], [explain]],
@@ -117,13 +119,17 @@ function allProblems({ problems, accepted }) {
   return [...problems, ...accepted.map(({ problem }) => problem).filter(Boolean)];
 }
 
-/** Return the controls for a problem, or for a cause of an explanation, which lists its nodes separately. */
-export function remedyControls(problem) {
+/**
+ * Return the controls for a problem of the status, or for a reason of an explanation or a rehearsal.
+ *
+ * A reason may list its nodes separately, and names the resource that it is about after those that depend on it.
+ */
+export function remedyControls(problem, { isReason = false } = {}) {
   const { status } = store;
   if (!status || status.mode !== "crm" || !REMEDIES.has(problem.code)) return [];
   const subjects = [...problem.subjects, ...problem.nodes ?? []];
   const nodes = status.nodes.filter(({ name }) => subjects.includes(name)).slice(0, MAX_SUBJECTS);
   const isResource = (name) => status.resources.some(({ id, parent }) => id === name || parent === name);
-  const resources = subjects.filter(isResource).slice(0, MAX_SUBJECTS);
+  const resources = (isReason ? problem.subjects.toReversed() : problem.subjects).filter(isResource).slice(0, MAX_SUBJECTS);
   return REMEDIES.get(problem.code).flatMap((remedy) => remedy({ nodes, resources, problem, status })).filter(Boolean);
 }

@@ -232,6 +232,24 @@ def test_what_is_unknown_down_or_still_starting_is_never_green(console, page):
     expect(page.get_by_role("heading", name="Why here")).to_be_in_viewport()
 
 
+def test_a_remedy_acts_on_the_cause_and_not_on_what_depends_on_it(console, page):
+    ban = warning("placed-by-hand", ["db", "n2", "cli-ban-db-on-n2"], "banned")
+    reasons = [
+        warning("placed-by-hand", ["vip", "db", "n2"], "first"),
+        warning("kept-away", ["vip", "db", "rule", "n3"], "second"),
+        warning("failed-too-often", ["vip", "db", "n3"], "third"),
+        warning("node-unclean", ["n1"], "only in the rehearsal"),
+    ]
+    losses = (NodeLoss("n1", False, (Effect("vip", "stopped", "vip", is_problem=True, reasons=tuple(reasons)),)),)
+    nodes = tuple(NodeStatus(name, "online") for name in ("n1", "n2", "n3"))
+    resources = tuple(ResourceStatus(name, "started", ("n1",), running=1) for name in ("vip", "db"))
+    console.log_in(page)
+    show(page, msgspec.to_builtins(Status("c", True, "n1", nodes, resources, (ban,), losses=losses)))
+    loss(page, "n1").click()
+    buttons = page.get_by_role("region", name="Readiness", exact=True).get_by_role("button")
+    expect(buttons).to_have_text(["Clear the ban of db from n2", "Clean up db"])
+
+
 def test_a_warning_is_accepted_reopened_and_ended_by_its_remedy(console, page):
     console.ha("node", "standby", "n3")
     console.log_in(page, "viewer", "#/nodes/n3")

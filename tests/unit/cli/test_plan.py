@@ -13,12 +13,14 @@ from click.testing import CliRunner
 
 from ha.cli.ha.root_group import main
 from ha.cli.render.plan import describe
+from ha.client import nodes
 from ha.client.changes import plan_between
 from ha.client.plan import edits
 from ha.client.plan.model import Plan, PlanError, Step, load
 from ha.client.plan.prediction import predict
 from ha.pe.io.collector import paused_collector
 from ha.pe.model.cluster import Cluster
+from ha.root import Root
 from tests.unit.pe.small_cib import NOW, absent, cib, primitive, running
 
 META = '<meta_attributes id="A-m"><nvpair id="A-m-target-role" name="target-role" value="{}"/></meta_attributes>'
@@ -220,3 +222,14 @@ def test_the_work_of_a_busy_cluster_is_not_listed_as_caused_by_the_change() -> N
 
 def test_a_due_stop_is_the_changes_own_if_the_resource_then_stays_down() -> None:
     assert _caused(plan_between(_moving(), _moving(A={"target-role": "Stopped"}), NOW)) == ["stop A n1"]
+
+
+def test_the_moves_that_follow_from_a_transient_value_are_the_changes_own(
+    short_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    must = '<rsc_location id="must" rsc="B" node="n1" score="INFINITY"/>'
+    history = [running("B", "n2"), absent("B", ["n1"])]
+    text = two_nodes(resources=primitive("B"), constraints=must, history=history, transient={"n1": {"standby": "on"}})
+    (short_path / "cib.xml").write_bytes(text)
+    monkeypatch.setenv("CIB_file", str(short_path / "cib.xml"))
+    assert _caused(nodes.online(Root.choose(short_path), ["n1"]).plan) == ["stop B n2", "start B n1"]
