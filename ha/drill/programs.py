@@ -57,8 +57,9 @@ class Programs:
         """Run the preflight command as the command of a check is run, or else isolated. `hidden` has the secrets."""
         environment = {name: value for name, value in self._environment.items() if not name.lower().endswith("_proxy")}
         try:
+            command = find_command(self._root, subject.preflight.command, environment["PATH"])
             job = Job(
-                id="preflight", argv=(str(find_command(self._root, subject.preflight.command)),),
+                id="preflight", argv=(str(command),),
                 environment={**environment, "OCF_RESOURCE_INSTANCE": subject.resource.id},
                 timeout_ms=subject.preflight.timeout_ms,
             )  # fmt: skip

@@ -67,6 +67,7 @@ asks = st.one_of(
     st.builds(msg.RemoveNode, request_id=words, node=words),
     st.builds(msg.FollowTrial, request_id=words, node=words, trial=words, resources=st.tuples(words)),
     st.builds(msg.TryChecks, request_id=words, node=words, trials=st.just(()), within_ms=st.just(1)),
+    st.builds(msg.FollowDrill, request_id=words, node=words, drill=words, plan=st.binary(max_size=2)),
     st.builds(msg.WatchTimeline, request_id=words),
 )
 from_peers = st.one_of(

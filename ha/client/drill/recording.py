@@ -14,7 +14,7 @@ from ha.client.status.drills import EARLIER_RELEASE, Found, Record
 from ha.client.status.model import Finding
 
 MAX_FINDINGS = 100
-"""The record must fit into one attribute. Further findings appear when these have been repaired."""
+"""Further findings appear when these have been repaired."""
 
 
 def updated(

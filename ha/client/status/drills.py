@@ -13,6 +13,8 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ha.attrd.model import VALUE_LIMIT
+from ha.cib.language.preflight import ATTRIBUTES
 from ha.client.errors import ClientError
 from ha.client.problems import Problem
 from ha.client.source import attributes, shared_records
@@ -75,7 +77,9 @@ def load(root: Root) -> Record | None:
 
 
 def store(root: Root, record: Record) -> None:
-    """Raises ClientError."""
+    """Store the record, with as many of its findings as fit into an attribute. Raises ClientError."""
+    while len(shared_records.encode(record)) > VALUE_LIMIT and len(record.findings) > 1:
+        record = replace(record, findings=record.findings[: len(record.findings) // 2])
     with connected(root, "attrd") as attrd:
         shared_records.store(attrd, OWNER, NAME, record, 5 * ANSWER_TIMEOUT_MS)
 
@@ -146,11 +150,11 @@ def why_unwatched(instances: list[Resource]) -> str:
 
 def definition_of(part: Resource) -> str:
     """Return a digest of a primitive's agent, parameters and preflight. It covers no secret."""
-    pairs = ((each.get("name", ""), each.get("value", "")) for each in part.xml.iterfind("*/nvpair"))
-    own = (each for each in part.xml.iterfind("meta_attributes/nvpair"))
-    ignored = {name for each in own if not (name := each.get("name", "")).startswith("preflight-")}
-    values = sorted((name, mask_value(name, value)) for name, value in pairs if name not in ignored)
-    return short_digest(part.xml_id, part.agent, values)
+    holders = (part.xml, *part.orig_xml.iterancestors("group", "clone", "master"))
+    pairs = [pair for each in holders for pair in each.iterfind("instance_attributes/nvpair")]
+    pairs += (x for x in part.xml.iterfind("meta_attributes/nvpair") if x.get("name") in ATTRIBUTES.values())
+    values = [(name := each.get("name", ""), mask_value(name, each.get("value", ""))) for each in pairs]
+    return short_digest(part.xml_id, part.agent, sorted(values))
 
 
 def short_digest(*values: object) -> str:

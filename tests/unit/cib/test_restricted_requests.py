@@ -3,7 +3,7 @@
 
 import pytest
 
-from ha.crm.msg import Cleanup, FollowTrial, GetState, State, TryChecks, WatchTimeline
+from ha.crm.msg import Cleanup, FollowDrill, FollowTrial, GetState, State, TryChecks, WatchTimeline
 from ha.ipc.restricted_requests import is_open, refusal, without_details
 from ha.logd.msg import GetEvidence
 from ha.lrm.msg import GetActivities
@@ -18,6 +18,7 @@ REACHES = ("everything", "whole CIB", "part of the CIB")
         ("logd", GetEvidence(request_id="1", node="n2", seconds=60), REACHES[:1]),
         ("crmd", FollowTrial(request_id="1", node="n2", trial="t", resources=()), REACHES[:1]),
         ("crmd", TryChecks(request_id="1", node="n2", trials=(), within_ms=1), REACHES[:1]),
+        ("crmd", FollowDrill(request_id="1", node="n2", drill="d"), REACHES[:1]),
         ("lrmd", GetActivities(), REACHES[:2]),
         ("crmd", WatchTimeline(request_id="1"), REACHES[:2]),
         ("crmd", GetState(request_id="1"), REACHES),

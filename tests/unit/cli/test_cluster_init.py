@@ -251,7 +251,7 @@ def test_files_are_all_written_or_none(tmp_path: Path) -> None:
 def test_the_first_configuration_may_be_yaml(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     path = folder / "cluster.yaml"
     text = (
-        "options: {cluster-delay: 5s}\ndefaults: {resource: {resource-stickiness: 100}}\n"
+        "options: {resource-drill-interval: 0}\ndefaults: {resource: {resource-stickiness: 100}}\n"
         "resources:\n  r: {agent: Address, params: {ip: {env: WORD}}}\n"
         "constraints:\n  - location: {resource: r, node: NODE, score: 1}\n"
     )
@@ -269,3 +269,10 @@ def test_the_first_configuration_may_be_yaml(folder: Path, monkeypatch: pytest.M
     assert (first.options.cluster_name, first.resources[0].stickiness) == ("trial", 100)
     assert data.count(b'name="resource-stickiness"') == 1 and b"192.0.2.7" not in data
     assert stored_value(root, "r", "ip") == "192.0.2.7"
+    assert (first.options.resource_drill_interval_ms, data.count(b'name="resource-drill-interval"')) == (0, 1)
+
+
+def test_a_new_cluster_drills_every_hour(folder: Path) -> None:
+    assert init(folder).exit_code == 0
+    first = view_of((Root.choose(folder / "a").cib_dir / "cib.xml").read_bytes(), 0)
+    assert first.options.resource_drill_interval_ms == 3_600_000

@@ -301,7 +301,7 @@ def test_export_removes_extensions_with_a_remark() -> None:
     ("option", "value", "is_lost"),
     [
         ("stonith-watchdog-timeout", "-1", True), ("fencing-mass-limit", "2", True),
-        ("fencing-drill-interval", "1h", False),
+        ("fencing-drill-interval", "1h", False), ("resource-drill-interval", "1h", False),
     ],
 )  # fmt: skip
 def test_export_removes_options_unsafe_for_pacemaker(option: str, value: str, is_lost: bool) -> None:

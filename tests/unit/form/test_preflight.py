@@ -5,10 +5,12 @@ import json
 
 import pytest
 
+from ha.config.convert import way_back
 from ha.config.form.fields import Usage
 from ha.config.form.resources import export_resources
 from ha.config.validation.preflight import preflight_findings
 from ha.config.validation.tree import Tree
+from ha.root import Root
 from tests.unit.form.samples import applied, refusal, xml
 
 BOTH = "preflight: {command: config, same: [/etc/nginx, '/etc/my app']}"
@@ -63,3 +65,13 @@ def test_a_mistake_is_refused(preflight, text):
 def test_validation(resources, found):
     tree = Tree(applied(f"resources: {resources}")[0])
     assert [(each.severity, each.kind) for each in preflight_findings(tree)] == found
+
+
+def test_the_way_back_to_pacemaker_names_the_preflight_and_the_option(short_path):
+    cib = applied(shop(BOTH) + "options: {resource-drill-interval: 1h}")
+    remarks = str(way_back.examine(Root(str(short_path)), xml(cib).encode()).remarks)
+    assert all(name in remarks for name in ("preflight-command", "preflight-same", "resource-drill-interval"))
+
+
+def test_a_file_without_the_option_leaves_the_drill_on():
+    assert "resource-drill-interval" in xml(applied("options: {}", applied("options: {resource-drill-interval: 1h}")))

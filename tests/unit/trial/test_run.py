@@ -129,6 +129,14 @@ def test_a_validation_that_cannot_run_is_skipped_with_its_reason(short_path):
     }  # fmt: skip
 
 
+def test_the_stock_agent_nginx_is_tried_without_its_validation(cluster):
+    cib = etree.fromstring(cluster.node.cib)
+    cib.find(".//primitive[@id='x']").attrib.update({"provider": "heartbeat", "type": "nginx"})
+    cluster.node.cib, cluster.node.exit_codes["validate-all x"] = etree.tostring(cib), 2
+    (trial := cluster.trial()).run()
+    assert {each.result for each in trial.actions if each.action == "validate-all"} == {"skipped"}
+
+
 def test_nothing_starts_on_a_node_that_cannot_report(cluster):
     cluster.node.earlier_release.add("n1")
     code, text = cluster.failure()

@@ -1,0 +1,114 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What counts as a finding on the standby n2, beside n1, where the resource runs."""
+
+import pytest
+from msgspec.structs import replace
+
+from ha.client.drill.judging import Comparison
+from ha.client.drill.tasks import tasks_of
+from ha.drill.model import Facts, Outcome, Place, Report, Tree
+from tests.unit.drill.samples import ADDRESS, MOUNT, VOLUMES, after, cluster_of
+
+PASSED, FAILED, HANGS = Outcome("passed"), Outcome("failed", "bad", 1, 7), Outcome("timeout", "no answer")
+OTHER, IMPOSSIBLE = replace(FAILED, signature=8), Outcome("skipped", "no root")
+
+
+def judged(predecessors, here, there=Facts(), control=None, *, on="n1", reports=(Report(), Report())):  # noqa: B008
+    """Return the result for n2. Every control that it asks for ends as `control`."""
+    (task,) = tasks_of(cluster_of(after(*predecessors), on=on), "app")
+    answers = {"n1": replace(reports[0], facts={"app": there}), "n2": replace(reports[1], facts={"app": here})}
+    comparison = Comparison(task, "n2", answers)
+    return comparison.result([(each, control) for each in comparison.controls() if control])
+
+
+def codes(result):
+    return [each.code for each in result.problems]
+
+
+@pytest.mark.parametrize(("predecessors", "key", "there", "found"), [
+    ([], "config", Place("/etc/a", "present"), ["file-missing"]),
+    ([], "config", Place("/etc/a", "missing"), []),
+    ([], "binary", Place("/opt/a", "present", kind="program"), ["program-missing"]),
+    ([], "syslog_config", Place("/etc/a", "present"), ["file-missing"]),
+    ([], "datadir", Place("/var/lib/a", "present", kind="folder"), ["file-missing"]),
+    ([], "datadir", Place("/var/lib/a", "present", kind="folder", is_new=True), []),
+    ([], "config", Place("/srv/a", "present", is_new=True), ["file-missing"]),
+    ([], "pidfile", Place("/var/lib/a", "present"), []),
+    ([], "options 1", Place("/run/a", "present"), []),
+    ([], "where", Place("/srv/a", "present", kind="channel"), []),
+    ([MOUNT], "config", Place("/etc/a", "present", real="/srv/data/a"), []),
+    ([MOUNT], "config", Place("/srv/database/a", "present"), ["file-missing"]),
+    ([ADDRESS], "device", Place("/dev/sdb", "present", kind="device"), ["file-missing"]),
+    ([VOLUMES], "device", Place("/dev/vg/a", "present", kind="device"), []),
+    ([VOLUMES], "device", Place("UUID=1", "present", "/dev/dm-1", kind="device"), []),
+    ([VOLUMES], "config", Place("/etc/a", "present"), ["file-missing"]),
+])  # fmt: skip
+def test_a_missing_file(predecessors, key, there, found):
+    here = Facts(places={key: Place(there.path, "missing")})
+    assert codes(judged(predecessors, here, Facts(places={key: there}))) == found
+
+
+@pytest.mark.parametrize(("predecessor", "found"), [(VOLUMES, []), (ADDRESS, ["file-missing"])])
+def test_a_mount_that_only_the_reference_has_needs_a_predecessor_that_may_make_it(predecessor, found):
+    here, there = (Facts(places={"config": Place("/pool/a", state)}) for state in ("missing", "present"))
+    assert codes(judged([predecessor], here, there, reports=(Report(mounts=("/pool",)), Report()))) == found
+
+
+@pytest.mark.parametrize(("place", "found"), [
+    (Place("/usr/sbin/a", "missing"), ["program-missing"]), (Place("/usr/sbin/a", "present"), ["program-missing"]),
+    (Place("/usr/sbin/a", "present", kind="program"), []), (Place("/srv/data/a", "supplied"), []),
+])  # fmt: skip
+def test_the_program_of_a_unit(place, found):
+    assert codes(judged([MOUNT], Facts(unit_places={"ExecStart 0": place}))) == found
+
+
+def test_the_installation_has_the_ids_of_the_configuration_check():
+    result = judged([], Facts(missing="gone", unit_state="masked", command_to_disable="systemctl disable a"))
+    assert [x.id for x in result.problems] == [
+        "agent:app,type,n2",
+        "unit-unusable:app,n2",
+        "enabled-at-boot:app,type,n2",
+    ]
+
+
+@pytest.mark.parametrize(("outcome", "control", "is_found"), [
+    (FAILED, PASSED, True), (HANGS, PASSED, True), (FAILED, OTHER, False), (FAILED, None, False),
+    (FAILED, IMPOSSIBLE, False), (IMPOSSIBLE, None, False), (replace(FAILED, wanted_to_write=True), PASSED, False),
+    (replace(FAILED, names_supplied=True), PASSED, False), (replace(FAILED, lacks_command=True), FAILED, True),
+    (replace(FAILED, code=5), FAILED, True), (Outcome("unusable", "the secret is missing"), None, True),
+])  # fmt: skip
+def test_validate_all_is_judged_by_the_reference(outcome, control, is_found):
+    result = judged([MOUNT], Facts(validation=outcome), control=control)
+    assert (codes(result), bool(result.notes)) == (["validation-failed"] if is_found else [], not is_found)
+
+
+@pytest.mark.parametrize(("there", "found"), [(PASSED, ["validation-failed"]), (FAILED, [])])
+def test_validate_all_of_a_stopped_resource_is_judged_by_any_node(there, found):
+    assert codes(judged([], Facts(validation=FAILED), Facts(validation=there), on=None)) == found
+
+
+@pytest.mark.parametrize(("predecessors", "outcome", "control", "is_found"), [
+    ([], FAILED, None, True), ([], HANGS, None, True), ([MOUNT], FAILED, PASSED, True), ([MOUNT], FAILED, OTHER, True),
+    ([MOUNT], FAILED, FAILED, False), ([ADDRESS], FAILED, FAILED, False), ([MOUNT], FAILED, IMPOSSIBLE, False),
+    ([ADDRESS], FAILED, IMPOSSIBLE, True), ([ADDRESS], replace(FAILED, names_supplied=True), None, False),
+])  # fmt: skip
+def test_a_preflight_may_fail_only_for_what_predecessors_supply(predecessors, outcome, control, is_found):
+    result = judged(predecessors, Facts(preflight=outcome), Facts(preflight=PASSED), control)
+    assert codes(result) == (["preflight-failed"] if is_found else [])
+
+
+def compared(here, there, key_id=""):
+    facts = Facts(trees={"/e": 0})
+    return judged([], facts, facts, reports=(Report(trees=(there,)), Report(trees=(here,), key_id=key_id)))
+
+
+def test_the_files_that_differ_are_named():
+    here = Tree({"/e": "folder", "/e/a": "1", "/e/same": "2", "/e/new": "3", "/e/m": "supplied"})
+    there = Tree({"/e": "folder", "/e/a": "4", "/e/same": "2", "/e/d": "folder", "/e/d/x": "5", "/e/m": "6"})
+    (problem,) = compared(here, there).problems
+    assert problem.text.endswith(": /e/a differs, /e/d is missing, /e/new is extra")
+
+
+def test_files_that_cannot_be_compared_are_unchecked():
+    one, other = Tree({"/e": "1"}), Tree({"/e": "2"})
+    assert compared(one, other, "another").outcome == compared(Tree(failure="too large"), one).outcome == "unchecked"
