@@ -70,7 +70,8 @@ class Outcome(Struct, frozen=True, omit_defaults=True):
     """16 bits that are equal for two outputs that differ only in numbers and in the node's name."""
     names_supplied: bool = False
     """The output names something of the subject's `supplied`."""
-    wanted_to_write: bool = False
+    refused_writes: int = 0
+    """How often the output complains of a read-only file system."""
     lacks_command: bool = False
 
 

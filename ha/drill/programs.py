@@ -50,7 +50,7 @@ class Programs:
         hidden = secrets_of(job, declared)
         result = agent_result("ocf", "validate-all", end, hidden)
         if end.fate == "exited" and result.rc in (codes.SUCCESS, codes.ERR_UNIMPLEMENTED):
-            return Outcome("passed")
+            return Outcome("passed", refused_writes=_refused_writes(end))
         return self._failure(subject, job, end, hidden, result.exit_reason)
 
     def preflight(self, subject: Subject, hidden: Collection[str], isolation: Isolation | None = None) -> Outcome:
@@ -83,7 +83,11 @@ class Programs:
         is_named = (re.search(rf"(?<![\w./]){re.escape(each)}(?![\w-]|\.\w)", output) for each in subject.supplied)
         failure = Outcome(
             "failed", clean(mask(reason), MAX_REASON_LENGTH), end.code, zlib.crc32(general.encode()) & 0xFFFF,
-            names_supplied=any(is_named), wanted_to_write="Read-only file system" in output,
+            names_supplied=any(is_named), refused_writes=_refused_writes(end),
             lacks_command=bool(_LACKS_COMMAND.search(output)),
         )  # fmt: skip
         return replace(failure, fate="unusable") if end.fate == "not started" else failure
+
+
+def _refused_writes(end: End) -> int:
+    return (end.stdout + end.stderr).count(b"Read-only file system")

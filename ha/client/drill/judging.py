@@ -150,7 +150,7 @@ class Comparison:
             return ""
         if outcome.names_supplied or self._lacks_a_supply():
             return "it needs what exists only where the resource runs"
-        if outcome.wanted_to_write:
+        if outcome.refused_writes > min((each.refused_writes for each in controls), default=0):
             return "it may not write in a drill"
         if not controls or not all(map(_has_run, controls)):
             return "no other node shows that it can pass"

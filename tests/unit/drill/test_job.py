@@ -99,7 +99,7 @@ def test_validate_all_is_isolated_or_left_out(root):
     except SandboxError:
         assert outcome.fate == "skipped" and "cannot be isolated" in outcome.reason
     else:
-        assert (outcome.fate, outcome.code, outcome.wanted_to_write) == ("failed", 6, True)
+        assert (outcome.fate, outcome.code, outcome.refused_writes) == ("failed", 6, 1)
         assert "cannot log in" in outcome.reason and "hunter2" not in outcome.reason
     assert examined(root, subject, budget_ms=0).facts["app"].validation.fate == "postponed"
 

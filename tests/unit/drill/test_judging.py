@@ -73,8 +73,9 @@ def test_the_installation_has_the_ids_of_the_configuration_check():
 
 @pytest.mark.parametrize(("outcome", "control", "is_found"), [
     (FAILED, PASSED, True), (HANGS, PASSED, True), (FAILED, OTHER, False), (FAILED, None, False),
-    (FAILED, IMPOSSIBLE, False), (IMPOSSIBLE, None, False), (replace(FAILED, wanted_to_write=True), PASSED, False),
+    (FAILED, IMPOSSIBLE, False), (IMPOSSIBLE, None, False), (replace(FAILED, refused_writes=1), PASSED, False),
     (replace(FAILED, names_supplied=True), PASSED, False), (replace(FAILED, lacks_command=True), FAILED, True),
+    (replace(FAILED, refused_writes=1), replace(PASSED, refused_writes=1), True),
     (replace(FAILED, code=5), FAILED, True), (Outcome("unusable", "the secret is missing"), None, True),
 ])  # fmt: skip
 def test_validate_all_is_judged_by_the_reference(outcome, control, is_found):
