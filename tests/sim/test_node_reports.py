@@ -66,6 +66,15 @@ def test_a_report_has_the_links_of_its_node_on_request(layer):
     assert ask(cluster, "n2").report.peers is None
 
 
+@pytest.mark.parametrize("layer", ["heartbeat", "corosync"])
+def test_a_report_has_the_votes_of_its_node_on_request(layer):
+    cluster = cluster_with([], layer=layer)
+    request = GetState(request_id=cluster.request_id(), node="n2", with_report=True, with_votes=True)
+    voting = cluster.ask("n3", "crmd", request, State).report.voting
+    assert (voting.votes, voting.device, voting.tie_breaker) == (dict.fromkeys(NODES, 1), None, "")
+    assert ask(cluster, "n2").report.voting is None
+
+
 def test_running_operations_have_their_age():
     cluster = cluster_with(WEB)
     cluster.misbehave(Misbehaviour("hangs", "web", ""))

@@ -32,7 +32,9 @@ def cluster_problems(
     elif not cluster.quorate:
         yield waiting_for_proof(cluster, missing_proof or {}) or _no_quorum(cluster, corosync, has_tie_breaker)
     if cluster.nodes or cluster.resources:  # an empty CIB gives way to the cluster's when the node joins
-        yield from _fencing_problems(cluster, "a tie_breaker" if corosync is None else "a quorum device")
+        has_arbiter = has_tie_breaker or (corosync is not None and corosync.has_third_vote)
+        arbiter = "a tie_breaker" if corosync is None else "a quorum device"
+        yield from _fencing_problems(cluster, "" if has_arbiter else arbiter)
     if cluster.in_maintenance and restore_maintenance.backup_id_in(cluster.document.root):
         state = "the cluster was restored from a backup, and stays in maintenance mode until that is confirmed"
         remedy = f"make sure that the original cluster is off, then: {restore_maintenance.CONFIRM}"
@@ -91,10 +93,10 @@ def _by_policy(cluster: Cluster, cause: str, remedy: str) -> Problem:
     return error("no-quorum", (), text, remedy)
 
 
-def _fencing_problems(cluster: Cluster, arbiter: str) -> Iterator[Problem]:
+def _fencing_problems(cluster: Cluster, missing_arbiter: str) -> Iterator[Problem]:
     if not cluster.fencing_enabled:
-        if _member_count(cluster) == 2 and cluster.no_quorum_policy != "ignore":
-            consequence = f"if one of the two nodes is lost, the other takes nothing over without {arbiter}"
+        if missing_arbiter and _member_count(cluster) == 2 and cluster.no_quorum_policy != "ignore":
+            consequence = f"if one of the two nodes is lost, the other takes nothing over without {missing_arbiter}"
         else:
             consequence = "a lost node's resources are recovered without proof that it is off"
         text = f"fencing is disabled: {consequence}"

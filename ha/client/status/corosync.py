@@ -23,6 +23,10 @@ class Corosync(Struct, frozen=True):
     view: View | None = None
 
     @property
+    def has_third_vote(self) -> bool:
+        return self.ring is not None and self.ring.expected_votes > 2
+
+    @property
     def is_chosen_by_device(self) -> bool:
         """True if the quorum device gives corosync quorum on this node alone."""
         ring = self.ring

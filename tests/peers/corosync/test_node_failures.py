@@ -8,6 +8,7 @@ every host.
 import contextlib
 import copy
 import hashlib
+import json
 import random
 import shutil
 
@@ -243,6 +244,23 @@ def test_the_node_that_reaches_qnetd_takes_over_from_an_isolated_one(with_device
         cluster.try_writes(cluster.lab)
         cluster.wait_for_failover(home)
         assert cluster.powered_off() == ([home.name] if fencing else [])
+
+
+@needs_qdevice
+def test_the_status_names_a_node_without_the_devices_vote(with_device):
+    def reasons():
+        status = json.loads(n1.run("ha status --output-as json").stdout)
+        return {each["id"]: each["text"] for each in status["problems"] if each["code"] == "no-device-vote"}
+
+    n1, n2 = with_device.lab["n1"], with_device.lab["n2"]
+    wait_until(lambda: not reasons(), TIMEOUT_S, every=1, what="both nodes have the vote")
+    n2.run("kill $(cat /run/corosync-qdevice/corosync-qdevice.pid)")
+    try:
+        wait_until(reasons, TIMEOUT_S, every=1, what="the status reports the vote")
+        assert "corosync-qdevice does not run there" in reasons()["no-device-vote:n2"]
+    finally:
+        wait_until(lambda: not n2.run("corosync-qdevice", check=False).returncode, TIMEOUT_S, what="it starts again")
+    wait_until(lambda: not reasons(), TIMEOUT_S, every=1, what="the warning ends")
 
 
 @pytest.mark.release  # The gate has the split in which one node reaches qnetd.

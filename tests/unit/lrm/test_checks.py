@@ -6,7 +6,7 @@ import pytest
 from ha.cib.language.checks import IN_OPERATION, for_operation
 from ha.lrm.core.emergency_stop import STOP_ORDER_WAIT_MS
 from ha.lrm.model.execution import CHECK_JOB_PREFIX, AgentResult, CheckResult, Done, KillAgent, RunCheck
-from ha.lrm.msg import CancelOperation, ForgetResource
+from ha.lrm.msg import Account, CancelOperation, ForgetResource, GetAccount
 from ha.machine import Finished
 from ha.rmd.msg import ResourcesStopped, StopResources
 from tests.unit.lrm.world import Behaviour, World, order, told
@@ -81,6 +81,26 @@ def test_a_monitor_fails_after_three_failures_in_a_row(rc, failed):
     world.restart()
     world.monitors(REFUSED, REFUSED, REFUSED, PASSES)
     assert [each.rc for each in world.results()] == [rc, failed, rc]
+
+
+def test_the_account_has_a_failing_check_until_it_passes_or_counts():
+    def failing():
+        world.crmd_says(GetAccount(serial=1))
+        account = next(each for each in reversed(world.sent) if isinstance(each, Account))
+        return [(each.check, each.failures, each.limit, each.reason) for each in account.failing_checks]
+
+    world = Checked(REFUSED).run(MONITOR)
+    assert failing() == [("check http://127.0.0.1/ready", 1, 3, "refused")]
+    world.restart()
+    assert failing()
+    world.monitors(PASSES)
+    assert not failing()
+    world.monitors(REFUSED, REFUSED, REFUSED)
+    assert not failing()
+    world.monitors(PASSES, REFUSED)
+    assert failing()
+    world.run(order("web", "stop", meta=META))
+    assert not failing()
 
 
 def test_a_new_monitor_counts_from_zero():
