@@ -140,6 +140,9 @@ def _syntax_mistake(error: MarkedYAMLError, text: str, source: str) -> Mistake:
         message += f" ({error.context} that begins on line {error.context_mark.line + 1})"
     if re.search(r"::(\s|$)", lines[line - 1]):
         message += "; quote an address that ends with '::'"
+    for number in range(max(line - 1, 1), line + 1):  # the parser may notice only in the next line
+        if ":\u00a0" in lines[number - 1] or "\u00a0:" in lines[number - 1]:
+            message += f"; line {number} has a no-break space (U+00A0) beside a colon"
     return Mistake(Place(source, line), message)
 
 

@@ -105,3 +105,8 @@ def test_a_damaged_file_is_read_or_refused(position, length, insertion):
         applied(text[:position] + insertion + text[position + length :])
     except FormError as error:
         assert str(error).startswith("c.yaml:")
+
+
+def test_a_no_break_space_after_a_colon_is_named():
+    with pytest.raises(FormError, match="line 3 has a no-break space"):
+        read_form("resources:\n  web:\n    agent:\u00a0Dummy\n    monitor: 5s\n".encode(), "c.yaml")
