@@ -15,6 +15,13 @@ from tests.real.support.waiting import wait_for
 pytestmark = pytest.mark.heavy
 
 SECRET = "hushhush"
+NEVER_STARTS = """#!/bin/sh
+case $1 in
+  start) exit 1 ;;
+  monitor) exit 7 ;;
+  meta-data) echo '<resource-agent name="never"><version>1.1</version><parameters/><actions/></resource-agent>' ;;
+esac
+"""
 BY_PCS = '<alert id="alert" path="/bin/true"><recipient id="alert-recipient" value="somebody"/></alert>'
 
 
@@ -87,14 +94,14 @@ def test_a_quick_recovery_reaches_a_receiver_that_was_down_for_a_moment(c, hook)
 
 def test_a_failed_trial_sends_nothing_and_an_agent_that_fails_is_a_warning(c, hook):
     ha(c, "alert add broken --path /bin/false")
-    ha(c, "resource create tried Dummy state=/dev/null/state --stopped")
+    for node in c.layout.nodes:
+        (agent := c.layout.root(node).path("/usr/lib/ocf/resource.d/test/never")).write_text(NEVER_STARTS)
+        agent.chmod(0o755)
+    ha(c, "resource create tried ocf:test:never --stopped")
     ha(c, "resource try tried --no-validate", 1)
     wait_for(lambda: "cannot deliver alert broken: the agent has exited with 1" in ha(c, "status"), "the warning")
-    wait_for(
-        lambda: '"on_trial":true' in "".join(each.read_text() for each in c.folder.glob("*/var/log/heartbeat/ha-log")),
-        "the log",
-    )
-    ha(c, "resource delete tried --yes")
+    logs = [c.layout.root(node).log_dir / "ha-log" for node in c.layout.nodes]
+    wait_for(lambda: any('"on_trial":true' in each.read_text() for each in logs), "the failure is logged as a trial's")
     ha(c, "alert delete broken")
     assert hook.messages == []
 
