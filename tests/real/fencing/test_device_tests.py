@@ -36,7 +36,7 @@ exit 0;; esac
 [ "$(option password)" = right ] || { echo "Unable to connect/login to fencing device" >&2; exit 3; }
 case $(option action) in
 list) printf '1,n1\\n2,n2\\n3,n3\\n';;
-status) [ "$(option plug)" != 3 ] || { echo "Status: OFF"; exit 2; }; echo "Status: ON";;
+status) case $(option plug) in 1 | 2) echo "Status: ON";; 3) echo "Status: OFF"; exit 2;; *) exit 1;; esac;;
 esac
 """
 SOUND = {"password": "right", "pcmk_host_map": "n1:1;n2:2;n3:3"}
