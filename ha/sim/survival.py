@@ -17,7 +17,8 @@ from ha.client.forecast.record import NodeLoss
 from ha.client.status.model import Status
 from ha.sim.cluster import Cluster
 from ha.sim.forking import in_fork
-from ha.sim.world import Violation, World
+from ha.sim.guarantees import NoRestarts
+from ha.sim.world import Violation, Watcher, World
 
 RECOVERY_LIMIT_MS = 240_000
 """It allows for two takeover graces."""
@@ -32,6 +33,8 @@ class Survival:
 
     def __init__(self, world: World, seed: int) -> None:
         self._world = world
+        self._watchers = [each for each in world.watchers if not isinstance(each, NoRestarts)]
+        """Those that stay in a copy. The ones that a run adds later, and NoRestarts, do not expect the loss."""
         self._chance = Random(seed)  # not the world's, whose runs must stay as they are
         self.tested: Counter[bool] = Counter()
         """How often the claim was that the services survive, and how often that they do not."""
@@ -47,7 +50,7 @@ class Survival:
         if claim is None or (not claim and loss is not None and not _names_a_service(loss, _services(self._world))):
             return
         self.tested[claim] += 1
-        down = in_fork(partial(_lose, self._world, lost))
+        down = in_fork(partial(_lose, self._world, lost, self._watchers))
         if claim and down:
             text = f"the verdict is {status.verdict!r} with readiness {status.readiness!r}, but without {lost}"
             raise Violation("readiness", f"{text} these stay down: {', '.join(down)}; forecast: {loss}")
@@ -62,10 +65,10 @@ def _names_a_service(loss: NodeLoss, services: set[str]) -> bool:
     return bool(reasons) and "node-unfenceable" not in reasons
 
 
-def _lose(world: World, name: str) -> list[str]:
+def _lose(world: World, name: str, watchers: list[Watcher]) -> list[str]:
     """Cut a node's power for good, and return the services that are not back when the cluster has done what it can."""
     before = _services(world)
-    world.unwatch()
+    world.watch_only(*watchers)
     world.nodes[name].is_held_off = True
     world.nodes[name].power_off("the loss that tests readiness")
     world.run_for(NOTICED_MS)

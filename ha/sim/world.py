@@ -96,9 +96,10 @@ class World:
         self._watch_steps += [w.stepped for w in watchers if type(w).stepped is not Watcher.stepped]
         self._watch_effects += [w.carrying_out for w in watchers if type(w).carrying_out is not Watcher.carrying_out]
 
-    def unwatch(self) -> None:
-        """Remove all watchers."""
+    def watch_only(self, *watchers: Watcher) -> None:
+        """Replace all watchers."""
         self.watchers, self._watch_steps, self._watch_effects = [], [], []
+        self.watch(*watchers)
 
     @property
     def fingerprint(self) -> str:

@@ -178,10 +178,12 @@ def test_a_copy_refutes_a_verdict_without_readiness(monkeypatch):
 
 
 def test_a_copy_refutes_a_false_alarm():
-    healthy, _ = watched()
     cluster, status_on = with_unfit_replica()
+    outdated = status_on(cluster.node("n2"))
+    cluster.ask("n2", "attrd", UpdateAttribute(request_id="repair", name="master-db", value="5"), Updated)
+    cluster.run_until_idle()
     with pytest.raises(Violation, match="all services survive the loss of n1"):
-        Survival(healthy.world, seed=4).check(status_on(cluster.node("n2")))
+        Survival(cluster.world, seed=4).check(outdated)
 
 
 @pytest.mark.parametrize("seed", [2, *(pytest.param(each, marks=pytest.mark.release) for each in range(3, 40))])

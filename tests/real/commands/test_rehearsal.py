@@ -15,11 +15,14 @@ from ha.client.forecast.outcomes import census
 from ha.client.rehearsal.cases import Fault, Stage
 from ha.client.rehearsal.source import read_source
 from ha.client.source.cib import read_cib
+from ha.client.status import losses
+from ha.client.status.reading import read_status
 from ha.pe.view import view_of
 from ha.playground import control
 from tests.marking import marked
 from tests.random_forms import random_form
 from tests.real.support import cluster, forked_ha
+from tests.real.support.waiting import wait_for
 
 pytestmark = pytest.mark.heavy
 
@@ -39,6 +42,25 @@ def view(c, node):
 
 def placements(c, node):
     return {name: (each.nodes, each.promoted) for name, each in census(view(c, node)).placements.items()}
+
+
+def test_the_dc_stores_a_forecast_that_fits_on_every_node(playground, monkeypatch):
+    c = playground
+    monkeypatch.setattr(losses, "SMALL", 0)  # so the status in this process rehearses nothing itself
+
+    def warnings():
+        statuses = [read_status(c.layout.root(node)) for node in c.layout.nodes]
+        if not all(each.losses and each.losses[0].is_current for each in statuses):
+            return None
+        return [[problem.id for problem in each.problems if problem.check == "readiness"] for each in statuses]
+
+    c.add_recorder("app")
+    c.run("n1", "ha", "node", "standby", "n2", "n3")
+    expected = ["failover-suspended:n2", "failover-suspended:n3"]
+    wait_for(lambda: (found := warnings()) and found[0] and set(found[0]) <= set(expected), "the DC has rehearsed", 120)
+    c.run("n1", "ha", "node", "online", "n2", "n3")
+    wait_for(lambda: warnings() == [[]] * 3, "the DC has rehearsed again", 120)
+    c.run("n1", "ha", "resource", "delete", "app", "--yes")
 
 
 @pytest.mark.parametrize("seed", marked(pytest.mark.release, range(20), but=[0]))  # The gate has the first seed.

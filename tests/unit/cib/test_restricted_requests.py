@@ -3,8 +3,9 @@
 
 import pytest
 
+from ha.attrd.msg import Attribute, Attributes
 from ha.crm.msg import Cleanup, FollowDrill, FollowTrial, GetState, State, TryChecks, WatchTimeline
-from ha.ipc.restricted_requests import is_open, refusal, without_details
+from ha.ipc.restricted_requests import has_details, is_open, refusal, without_details
 from ha.logd.msg import GetEvidence
 from ha.lrm.msg import GetActivities
 from ha.stonith.msg import ConfirmFenced, DeviceDrill, DrillCheck, FencingStatus, Finding
@@ -45,3 +46,9 @@ def test_the_fencing_status_keeps_a_failure_without_its_reason_or_digest():
     assert "hidden-" not in repr(reduced)
     assert [drill.ok for drill in reduced.drills] == [False]
     assert [finding.device for finding in reduced.findings] == ["power"]
+
+
+def test_attrd_withholds_the_shared_records():
+    plain = Attributes(request_id="", attributes=[Attribute("n1", "pingd", "1")])
+    both = Attributes(request_id="", attributes=[*plain.attributes, Attribute("#forecast", "#losses", "x")])
+    assert has_details(both) and not has_details(plain) and without_details(both) == plain
