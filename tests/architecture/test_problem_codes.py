@@ -8,6 +8,7 @@ import re
 from collections.abc import Iterator
 from typing import get_args
 
+from ha.client.forecast import record
 from ha.config.validation.finding import Kind
 from tests.architecture.messages import REPOSITORY
 
@@ -42,5 +43,5 @@ def codes_in_source() -> Iterator[str]:
 def test_the_reference_lists_each_code_once() -> None:
     page = (REPOSITORY / "docs/reference/problems.md").read_text()
     listed = [code for cell in re.findall(r"(?m)^\| (`[^|]*)", page) for code in re.findall("`(.*?)`", cell)]
-    assert sorted(listed) == sorted({*codes_in_source(), *get_args(Kind)})
+    assert sorted(listed) == sorted({*codes_in_source(), *get_args(Kind), *record.CODES})
     assert all(re.fullmatch("[a-z]+(-[a-z]+)*", code) for code in listed)

@@ -27,7 +27,7 @@ unknown    it needs the promotion of an instance whose agent has set no promotio
 DOWN: tuple[Result, ...] = ("stopped", "demoted", "blocked")
 """The results after which a resource does not serve."""
 
-NO_FAILOVER, SUSPENDED, NEEDS_NODE = "no-failover", "failover-suspended", "failover-needs-node"
+NO_FAILOVER, SUSPENDED, NEEDS_NODE = CODES = "no-failover", "failover-suspended", "failover-needs-node"
 """The codes of the warnings about a loss."""
 
 MAX_EFFECTS = 50
