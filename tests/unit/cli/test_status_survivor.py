@@ -18,6 +18,7 @@ from ha.client.status.model import UnfencedPeer
 from ha.client.status.observations import Observations
 from ha.client.status.verdict import judge
 from ha.client.timeline.incidents import incidents_in
+from ha.config.agents import installed_catalog
 from ha.crm.msg import State
 from ha.pe.view import view_of
 from ha.stonith.msg import FenceEvent
@@ -156,7 +157,7 @@ def test_no_delay_is_advised(given):
 def test_a_pair_without_fencing_gets_its_own_advice(short_path, nodes, policy, words):
     root = node(short_path, ha_cf=f"ucast eth0 192.0.2.1\nnode {nodes}\n")
     data = survivor_cib(NO_FENCING | {"no-quorum-policy": policy}, peer=MEMBER, keeps=False).encode()
-    found = [each.what for each in islice(warnings(root, data, view_of(data, 1)), len(words))]
+    found = [each.what for each in islice(warnings(root, data, view_of(data, 1), installed_catalog(root)), len(words))]
     assert all(word in what for word, what in zip(words, found, strict=True)), found
 
 
