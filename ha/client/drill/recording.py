@@ -22,7 +22,7 @@ def updated(
 ) -> Record:
     """Return the record with these results in place of the earlier ones.
 
-    A finding stays if a node that is needed to judge it has failed to answer.
+    A finding stays if a node that is needed to judge it has failed to answer, or if its own node is away.
     """
     record = record or Record()
     watched = {each.name: each for each in tasks if each.is_watched}
@@ -36,7 +36,9 @@ def updated(
         for finding in _findings(each)
     ]
     repeated = set(map(_identity, new))
-    kept = [each for each in record.findings if each.resource not in decided and _identity(each) not in repeated]
+    away = {(name, node) for name, task in watched.items() for node in task.omitted}
+    open_findings = (x for x in record.findings if x.resource not in decided or (x.resource, x.node) in away)
+    kept = [each for each in open_findings if _identity(each) not in repeated]
     asked = {node for task in watched.values() for node in task.sites}
     reasons = {node: gap.reason for node, gap in gaps.items() if node in asked and not gap.is_interrupted}
     return replace(

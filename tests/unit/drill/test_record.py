@@ -115,6 +115,14 @@ def test_a_node_that_fails_to_answer_is_not_checked_and_keeps_its_finding(dc):
     assert (dc.refresh(60), dc.findings()) == (["app", "p0"], [])
 
 
+def test_a_finding_returns_with_its_node(dc):
+    dc.facts["app", "n2"] = MASKED
+    dc.configure(TWO)
+    running.drill(Root(""))
+    dc.configure(TWO, offline=["n2"]).refresh(60)
+    assert (dc.findings(), dc.configure(TWO).refresh(60), dc.findings()) == ([], ["app"], [WARNING])
+
+
 def test_a_node_of_an_earlier_release_is_not_asked_and_not_checked(dc):
     dc.unfit["n2"] = Gap(drills.EARLIER_RELEASE)
     assert (dc.refresh(), len(dc.findings())) == ([], 1)
