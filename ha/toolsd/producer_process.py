@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import gc
 import importlib
 import os
 import sys
@@ -12,6 +13,7 @@ from typing import NoReturn
 import msgspec
 from setproctitle import setproctitle
 
+from ha.cli.entry import GARBAGE_THRESHOLD
 from ha.client.source.waits import dc_state
 from ha.errors import Error
 from ha.rmd.io import child, image
@@ -49,6 +51,7 @@ def _detach(report: int, parent: int) -> None:
     child.bind_to_parent(parent)
     os.nice(NICENESS)
     drop_oom_protection()
+    gc.set_threshold(GARBAGE_THRESHOLD)  # as for a command
 
 
 def _call(root: Root, request: Run) -> Result:

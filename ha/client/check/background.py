@@ -14,7 +14,8 @@ from ha.client.source.idle import version_here
 from ha.client.source.workers import ASK_TIMEOUT_MS, connected
 from ha.root import Root
 
-INTERVAL_S = 15 * 60
+INTERVAL_S = 30 * 60
+"""With 300 resources, this adds about 2 % to the processor time of an idle node."""
 REPAIR_INTERVAL_S = 60
 """The interval while the findings are new, so that a warning ends soon after a repair that changes no watched file."""
 REPAIR_PERIOD_S = 3600

@@ -28,7 +28,7 @@ from ha.pe.possible_nodes import possible_nodes
 from ha.pe.view import primitives
 from ha.root import Root
 
-LIFETIME_S = 20 * 60
+LIFETIME_S = 35 * 60
 MAX_FINDINGS = 50
 MAX_TEXT_CHARACTERS = 500
 """With these two limits, a record fits into an attribute."""
