@@ -8,6 +8,7 @@ from typing import Literal, NamedTuple
 
 from lxml.etree import _Element as Element
 
+from ha.cib.language.options import ClusterOptions
 from ha.cib.language.values import is_true
 from ha.pe.model.cluster import Cluster
 
@@ -27,7 +28,8 @@ class Suspension(NamedTuple):
     @property
     def subject(self) -> str:
         """The subject of its warning."""
-        return self.resource or self.node or ("maintenance-mode" if self.kind == "cluster" else "resource-defaults")
+        setting = ClusterOptions.maintenance_mode.name if self.kind == "cluster" else "resource-defaults"
+        return self.resource or self.node or setting
 
 
 def suspensions_of(cluster: Cluster) -> Iterator[Suspension]:
