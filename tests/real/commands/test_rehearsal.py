@@ -60,7 +60,7 @@ def test_the_dc_stores_a_forecast_that_fits_on_every_node(playground, monkeypatc
     wait_for(lambda: (found := warnings()) and found[0] and set(found[0]) <= set(expected), "the DC has rehearsed", 120)
     c.run("n1", "ha", "node", "online", "n2", "n3")
     wait_for(lambda: warnings() == [[]] * 3, "the DC has rehearsed again", 120)
-    c.run("n1", "ha", "resource", "delete", "app", "--yes")
+    c.run("n1", "ha", "resource", "delete", "app")
 
 
 @pytest.mark.parametrize("seed", marked(pytest.mark.release, range(20), but=[0]))  # The gate has the first seed.
