@@ -44,6 +44,7 @@ def main() -> None:
         page.reload()
         expect(page.get_by_role("button", name="Power on n3")).to_be_visible()
         expect(page.get_by_text("link down")).to_be_visible()
+        expect(page.locator("summary", has_text="If n1 fails")).to_contain_text("outage")
         page.screenshot(path=PICTURE, full_page=True)
 
 
