@@ -20,10 +20,14 @@ from ha.mgmtd.forms.model import Entries, FormField, FormSection, WebForm
 from ha.root import Root
 
 _USUAL = (
-    "maintenance-mode", "no-quorum-policy", "stonith-enabled", "stonith-action", "fencing-drill-interval",
-    "resource-drill-interval",
+    ClusterOptions.maintenance_mode, ClusterOptions.no_quorum_policy, ClusterOptions.fencing_enabled,
+    ClusterOptions.fencing_action, ClusterOptions.fencing_drill_interval_ms, ClusterOptions.resource_drill_interval_ms,
 )  # fmt: skip
-_NOT_BY_HAND = ("dc-version", "cluster-infrastructure", "fencing-disarmed-until")
+_NOT_BY_HAND = (
+    ClusterOptions.dc_version,
+    ClusterOptions.cluster_infrastructure,
+    ClusterOptions.fencing_disarmed_until_s,
+)
 
 
 def form(_root: Root, cib: Element) -> WebForm:
@@ -31,7 +35,7 @@ def form(_root: Root, cib: Element) -> WebForm:
     configuration = readable_configuration(masked(cib, declared_secrets(None, cib)))
     values = cluster_options(configuration, int(time.time()))
     ruled = {each.get("name") for each in configuration.iterfind("crm_config/cluster_property_set[rule]/nvpair")}
-    shown = (each for each in OPTIONS if each.name not in _NOT_BY_HAND and (each.has_effect or values.given(each)))
+    shown = (each for each in OPTIONS if each not in _NOT_BY_HAND and (each.has_effect or values.given(each)))
     fields = [_field(each, values, has_rule=not ruled.isdisjoint(each.names)) for each in shown]
     return WebForm("Cluster options", [FormSection("Options", fields)], "Only the fields that you change are written.")
 
@@ -42,7 +46,7 @@ def _field(option: Option[Any], values: ClusterOptions, *, has_rule: bool) -> Fo
         option.name, option.name, description(option), type=kind, value=value, default=option.default,
         choices=("true", "false") if kind == "boolean" else option.kind.words,
         locked="it has a rule; edit it as YAML" if has_rule else "",
-        fold="" if value or option.name in _USUAL else "More options",
+        fold="" if value or option in _USUAL else "More options",
     )  # fmt: skip
 
 
