@@ -26,12 +26,12 @@ from ha.stonith.core.executor import Executor, Task
 from ha.stonith.core.registry import Registry
 from ha.stonith.model.device import Device, parse_host_list
 from ha.stonith.model.device_test import (
-    MAP_REMEDY,
     definition,
     judge_call,
     judge_list,
     judge_status,
     lacks_outlet,
+    mapping_remedy,
     reports_off,
     takes_outlet,
 )
@@ -49,8 +49,11 @@ RETEST_DELAY_MS = 10_000
 """The wait after a device has fenced despite a failed test, in which it can finish further fencings."""
 STAGGER_MS = 5_000
 """The gap between the first tests of two nodes."""
-CALL_TIMEOUT_MS = 20_000
-"""The least timeout of one agent call, unless the device sets pcmk_*_timeout. It gets as long as a fencing would."""
+CALL_TIMEOUT_MS, MAX_CALL_TIMEOUT_MS = 20_000, 60_000
+"""An agent call gets stonith-timeout within these limits, unless the device sets pcmk_*_timeout.
+
+`ha fencing drill` must be able to wait for the result of a dead device.
+"""
 MAX_RESULTS = 10_000
 """The number of test results that are kept, for all nodes and devices together."""
 MAX_REQUESTS = 1_000
@@ -252,16 +255,23 @@ class DeviceTests:
         self._call(test, "monitor", "")
 
     def _may_fence(self, device: Device, target: str) -> bool:
-        """Return False if the device does not have the target, or has a fixed outlet and is in none of its levels."""
+        """Return False if the device does not have the target.
+
+        For a fixed outlet, the target's levels and the device's constraints can show that too.
+        """
         registry = self._registry
-        levels = (
-            registry.configuration.levels_of(target) if device.fixed_outlet(registry.metadata(device.agent)) else []
-        )
-        return registry.reach(device, target) is not False and (not levels or any(device.id in each for each in levels))
+        if registry.reach(device, target) is False:
+            return False
+        if not device.fixed_outlet(registry.metadata(device.agent)):
+            return True
+        if levels := registry.configuration.levels_of(target):
+            return any(device.id in each for each in levels)
+        return bool(registry.users(device, target)) or len(registry.configuration.targets) < 2
 
     def _call(self, test: RunningTest, action: str, target: str) -> None:
         self._serial += 1
-        device, timeout_ms = test.device, max(CALL_TIMEOUT_MS, self._registry.configuration.options.timeout_ms)
+        device, fencing_ms = test.device, self._registry.configuration.options.timeout_ms
+        timeout_ms = min(max(fencing_ms, CALL_TIMEOUT_MS), MAX_CALL_TIMEOUT_MS)
 
         def on_end(result: FenceAgentResult) -> None:
             self._on_call_ended(test, action, target, result)
@@ -304,7 +314,6 @@ class DeviceTests:
         if not reason:
             if device.id in registry.lists:
                 registry.store_list(device, result.output)  # the device's targets may have changed
-            registry.store_labels(device, result.output)
             self._check_outlets(test, result.output)
 
     def _check_outlets(self, test: RunningTest, output: str) -> None:
@@ -317,13 +326,12 @@ class DeviceTests:
             if "list" in registry.check_actions(device, target, "reboot") and not device.is_in_list(target, names)
         }
         if device.fixed_outlet(metadata):
-            served = [target for target in test.targets if target not in refused and self._may_fence(device, target)]
-            test.targets = served or test.targets
+            test.targets = [target for target in test.targets if target not in refused] or test.targets
             test.seen_on.intersection_update(test.targets)
         for check in judge_list(device, metadata, output, test.targets, nodes):
             if check.ok and check.target in refused:
                 reason = f"the device does not list {check.target}, so it is not used for that node"
-                test.checks.append(replace(check, ok=False, reason=reason, remedy=MAP_REMEDY.format(device=device.id)))
+                test.checks.append(replace(check, ok=False, reason=reason, remedy=mapping_remedy(device, metadata)))
             elif check.target not in refused and lacks_outlet(device, metadata, output, check.target, nodes):
                 test.doubts[check.target] = check
             else:

@@ -21,7 +21,6 @@ from ha.stonith.core.watchdogs import Watchdogs
 from ha.stonith.model.change import may_concern
 from ha.stonith.model.configuration import Configuration, ConfigurationError, parse_configuration
 from ha.stonith.model.device import FENCE_WATCHDOG, AgentCapabilities, Device, parse_host_list, split_outlets
-from ha.stonith.model.device_test import outlets
 from ha.stonith.model.execution import FenceMetadata, ReadFenceMetadata
 from ha.stonith.msg import FenceAction
 
@@ -57,8 +56,6 @@ class Registry:
         """True once a configuration has been read."""
         self.lists: dict[str, frozenset[str]] = {}
         """For each device that has answered the action `list`: the names that it printed."""
-        self._labels: dict[str, frozenset[str]] = {}
-        """The labels of each device's fixed outlets, in its last good list."""
         self._listed_at: dict[str, Instant] = {}
         self._metadata: dict[str, AgentCapabilities] = {}
         self._reading: dict[str, Instant] = {}
@@ -160,7 +157,6 @@ class Registry:
         for device_id in sorted(former.keys() | fresh.devices.keys()):
             if former.get(device_id) != fresh.devices.get(device_id):
                 self.lists.pop(device_id, None)
-                self._labels.pop(device_id, None)
                 self._outbox.log("info", f"fence device {device_id}: {_change(device_id, former, fresh.devices)}")
         self._read_metadata()
 
@@ -250,27 +246,31 @@ class Registry:
         if device == self.configuration.devices.get(device.id):
             self.lists[device.id] = parse_host_list(output)
             self._listed_at[device.id] = self._outbox.now
-        self.store_labels(device, output)
-
-    def store_labels(self, device: Device, output: str) -> None:
-        """Store how the output of the action `list` labels a device's fixed outlet."""
-        if device == self.configuration.devices.get(device.id):
-            fixed, listed = device.fixed_outlet(self.metadata(device.agent)), outlets(output)
-            self._labels[device.id] = frozenset(listed.get(outlet, "") for outlet in split_outlets(fixed))
-
-    def is_bound(self, device: Device, target: str) -> bool:
-        """Return True if a fencing level names both the device and this very target."""
-        return any(level.target == target and device.id in level.devices for level in self.configuration.levels)
 
     def _is_for_another(self, device: Device, target: str) -> bool:
-        """Return True if the device has a fixed outlet with the name or the label of another node.
+        """Return True if the device's fixed outlet has another node's name, and the target has such a device itself.
 
         Its list may well have the target, but fencing with it would switch off that other node, and report success.
+        Names can be wrong, so they only decide between two devices that neither levels nor constraints tell apart.
         """
-        if not (fixed := device.fixed_outlet(self.metadata(device.agent))) or self.is_bound(device, target):
+        owners = self._owners(device)
+        if not owners or target in owners or self.configuration.levels_of(target):
             return False
-        owners = self.configuration.targets & {*split_outlets(fixed), *self._labels.get(device.id, ())}
-        return bool(owners) and target not in owners
+        users = self.users(device, target)
+        return any(
+            target in self._owners(other) and users <= self.users(other, target)
+            for other in self.configuration.devices.values()
+        )
+
+    def _owners(self, device: Device) -> set[str]:
+        """Return the nodes after which the device's fixed outlets are named."""
+        fixed = device.fixed_outlet(self.metadata(device.agent))
+        return {outlet for outlet in split_outlets(fixed) if outlet in self.configuration.targets} if fixed else set()
+
+    def users(self, device: Device, target: str) -> set[str]:
+        """Return the other cluster nodes that may use the device against the target."""
+        nodes = (node for node in self.configuration.targets if node not in self.configuration.remote_nodes)
+        return {node for node in nodes if node != target and device.may_run_on(node)}
 
     def reach(self, device: Device, target: str) -> bool | None:
         """Return True if the device can fence the target, False if it cannot, and None if only the device knows."""
@@ -300,7 +300,7 @@ class Registry:
         """
         metadata = self.metadata(device.agent)
         if device.must_list(metadata):
-            is_known = self.is_bound(device, target)
+            is_known = any(level.target == target and device.id in level.devices for level in self.configuration.levels)
         else:
             is_known = action == "on" or device.agent == FENCE_WATCHDOG
         return () if is_known else device.check_actions(metadata)

@@ -25,6 +25,10 @@ from ha.stonith.msg import DrillCheck
 
 SAYS_OFF = re.compile(r"\boff\b", re.IGNORECASE)
 MAP_REMEDY = "correct pcmk_host_map (or pcmk_host_list) of {device}, then: ha fencing drill {device}"
+FIXED_OUTLET_REMEDY = (
+    "{device} always switches the same outlet, so name the node on it with pcmk_host_list=NODE, "
+    "then: ha fencing drill {device}"
+)
 REMEDIES = {
     2: "check the options of {device}: stonith_admin --validate --agent {agent} --option NAME=VALUE ...",
     3: "correct login and password of {device}, then: ha fencing drill {device}",
@@ -92,13 +96,17 @@ def judge_list(
 
     An empty list gives no checks, because some agents support the action but print nothing.
     """
-    listed, remedy = outlets(output), MAP_REMEDY.format(device=device.id)
+    listed, remedy = outlets(output), mapping_remedy(device, metadata)
     checks = []
     for target in sorted(targets) if listed else ():
         mapped = split_outlets(device.outlet(target, metadata))
         reason = _contradiction(target, mapped, listed, nodes)
         checks.append(DrillCheck("list", not reason, target, reason, remedy if reason else ""))
     return checks
+
+
+def mapping_remedy(device: Device, metadata: AgentCapabilities) -> str:
+    return (FIXED_OUTLET_REMEDY if device.fixed_outlet(metadata) else MAP_REMEDY).format(device=device.id)
 
 
 def lacks_outlet(device: Device, metadata: AgentCapabilities, output: str, target: str, nodes: Collection[str]) -> bool:

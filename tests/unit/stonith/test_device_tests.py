@@ -5,6 +5,8 @@ from __future__ import annotations
 
 import pytest
 
+from ha.client.fencing.requests import FENCE_TIMEOUT_S
+from ha.stonith.core.device_tests import FIRST_TEST_DELAY_MS
 from ha.stonith.model.device import AgentCapabilities, Device
 from ha.stonith.model.device_test import judge_call, judge_list, judge_status
 from ha.stonith.model.execution import FenceAgentResult, RunFenceAgent
@@ -224,8 +226,8 @@ LEVELS = "".join(f'<fencing-level id="l{n}" index="1" target="n{n}" devices="d{n
 
 @pytest.mark.parametrize(
     ("prefix", "listing", "topology"),
-    [("n", "n1,\nn2,\nn3,\n", ""), ("", "1,n1\n2,n2\n3,n3\n", ""), ("", "1,\n2,\n3,\n", LEVELS)],
-    ids=["by name", "by label", "by level"],
+    [("n", "n1,\nn2,\nn3,\n", ""), ("", "1,\n2,\n3,\n", LEVELS)],
+    ids=["by name", "by level"],
 )
 def test_one_device_for_each_node_passes_and_fences_only_its_own(prefix: str, listing: str, topology: str) -> None:
     devices = "".join(primitive(f"d{number}", plug=f"{prefix}{number}") for number in "123")
@@ -236,6 +238,45 @@ def test_one_device_for_each_node_passes_and_fences_only_its_own(prefix: str, li
     world.nodes["n1"].fences("n3")
     world.advance(20_000)
     assert world.called() == ["n1: d3 reboot n3"]
+
+
+BANS = "".join(f'<rsc_location id="b{n}" rsc="d{n}" node="n{n}" score="-INFINITY"/>' for n in "12")
+BY_PATTERN = '<fencing-level id="l" index="1" target-pattern="n2" devices="d2"/>'
+
+
+@pytest.mark.parametrize(
+    ("plugs", "listing", "more"),
+    [
+        (("1", "2"), "1,n2\n2,n1\n", {"constraints": BANS}),
+        (("n2", "n1"), "n1,\nn2,\n", {"constraints": BANS}),
+        (("n2", "n1"), "n1,\nn2,\n", {"topology": BY_PATTERN}),
+    ],
+    ids=["stale labels", "swapped names", "swapped names and a level"],
+)
+def test_the_name_of_a_fixed_outlet_never_leaves_a_node_without_its_device(plugs, listing, more) -> None:
+    devices = primitive("d1", plug=plugs[0]) + primitive("d2", plug=plugs[1])
+    world = World(devices, ("n1", "n2"), pdu(listing), **more)  # type: ignore[arg-type]
+    world.advance(90_000)
+    world.lose("n2")
+    world.nodes["n1"].fences("n2")
+    world.advance(20_000)
+    assert world.called() == ["n1: d2 reboot n2"]
+
+
+def test_a_fixed_outlet_fails_if_it_would_be_switched_for_another_node() -> None:
+    devices, behave = primitive("d1", plug="1") + primitive("d2", plug="2"), pdu("1,n1\n2,n2\n")
+    for constraints, wrong in (("", {("d1", "n2"), ("d2", "n1")}), (BANS, set())):
+        world = World(devices, ("n1", "n2"), behave, constraints)  # type: ignore[arg-type]
+        world.advance(90_000)
+        failed = [(each.device, check) for each in status(world).drills for check in each.checks if not check.ok]
+        assert {(device, check.target) for device, check in failed} == wrong
+        assert all("pcmk_host_list=" in check.remedy for _, check in failed)
+
+
+def test_a_dead_device_is_reported_before_the_command_gives_up() -> None:
+    world = World(POWER, behave=lambda node, request: HANGS, stonith_timeout="300s")
+    world.advance(FIRST_TEST_DELAY_MS + FENCE_TIMEOUT_S * 1_000)
+    assert any("from n1: monitor failed" in what for what in whats(world))
 
 
 def test_a_fixed_outlet_that_no_node_is_known_to_be_on_fails() -> None:
