@@ -76,6 +76,8 @@ def check_from(values: Mapping[str, str]) -> Check:
     if len(kinds) > 1:
         raise CheckError(kinds[1], f"a check has either {kinds[0]} or {kinds[1]}")
     for key, value in values.items():
+        if key not in ATTRIBUTES:
+            raise CheckError(key, f"a check has no key {key[:100]!r}")
         if not _is_valid(key, value):
             shown = "" if _may_have_secret(value) else f" {value[:100]!r}"
             raise CheckError(key, f"invalid {ATTRIBUTES[key]}{shown}: expected {_EXPECTED[key]}")

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """A check that is tried before it is configured counts for nothing, delays nothing, and ends in time."""
 
+import pytest
+
 from ha.lrm.core.check_trials import MAX_PARALLEL
 from ha.lrm.model.peers import CRMD
 from ha.lrm.msg import CheckOutcome, CheckTrial, CheckTrialsEnded, RunCheckTrials
@@ -25,8 +27,12 @@ def test_each_check_is_tried_once_and_no_result_is_reported():
     assert (len(world.attempts), told(world), world.records) == (20, [], {})
 
 
-def test_an_invalid_check_is_not_run():
-    world = Checked(PASSES).run(request(CheckTrial("web", {"command": "../x"}), WEB))
+@pytest.mark.parametrize("values", [
+    {"command": "../x"}, {}, {"tcp": "[:80"}, {"http": "http://[a/"}, {"command": "x", "timeout": "9" * 5_000},
+    {"command": "x", "later": "key"},
+])  # fmt: skip
+def test_an_invalid_check_is_not_run(values):
+    world = Checked(PASSES).run(request(CheckTrial("web", values), WEB))
     assert [each.verdict for each in outcomes(world)[0]] == ["cannot run", "passed"]
     assert len(world.attempts) == 1
 
