@@ -12,4 +12,5 @@ process of its own because it reads files that may be on a dead mount, and must 
     patience   a timeout for reading a file system
     programs   calls validate-all and the preflight command
     sandbox    the namespaces in which those run
+    leftovers  kills the processes that those leave behind
 """

@@ -10,6 +10,8 @@ NICENESS = 10
 if __name__ == "__main__":
     os.nice(NICENESS)  # before the imports, which are most of a small drill
     from ha.drill.job import main
+    from ha.drill.leftovers import without_leftovers
 
-    main(sys.stdin.buffer, sys.stdout.buffer)
+    with without_leftovers():
+        main(sys.stdin.buffer, sys.stdout.buffer)
     os._exit(0)  # a thread may still wait for a dead mount

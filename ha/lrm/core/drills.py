@@ -2,7 +2,8 @@
 """Runs the job of a resource drill (`ha.drill`), one at a time and outside the slots.
 
 A drill must never delay an operation, and its open files could keep a file system busy. So it is killed before any
-operation that changes a resource's state begins, and none is started while such an operation is pending.
+operation that changes a resource's state begins, and none is started while such an operation is pending. It is also
+killed when the crmd exits, so that it does not outlast the node's shutdown.
 """
 
 from __future__ import annotations

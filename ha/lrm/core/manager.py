@@ -150,6 +150,7 @@ class ResourceManager:
                 self._forwarding.on_connectd_lost()
             case Lost(peer) if peer == CRMD:
                 self._check_trials.on_crmd_lost()
+                self._drills.interrupt()
             case Connected() | Lost() | Stopping():
                 pass  # a peer that reconnects repeats its requests, and runners outlive lrmd
         while self._completion.cancel_unwanted_check():

@@ -2,6 +2,8 @@
 """The facts that a node collects, from real files and programs."""
 
 import os
+import subprocess
+import sys
 import threading
 import time
 
@@ -19,6 +21,7 @@ from ha.drill.units import unit_from
 from ha.lrm.msg import Resource
 from ha.root import Root
 from ha.runner.model import Job
+from tests.lab.hosts import wait_until
 
 APP = Resource("app", "ocf", "app", "acme")
 AGENT = """#!/bin/sh
@@ -116,6 +119,16 @@ def test_a_preflight(root, script, timeout_ms, fate, names_supplied):
     outcome = examined(root, Subject(APP, {"password": "hunter2"}, preflight=preflight, supplied=supplied))
     outcome = outcome.facts["app"].preflight
     assert (outcome.fate, outcome.names_supplied) == (fate, names_supplied) and "hunter2" not in outcome.reason
+
+
+def test_what_a_preflight_leaves_in_a_session_of_its_own_is_killed(root):
+    marker = root.path("/pid")
+    leave = f"setsid sh -c 'sleep 250 & echo $! >{marker}; wait' &"  # as `su -c` does
+    write(root, "/etc/ha.d/check.d/fit", f"#!/bin/sh\n{leave}\nuntil [ -s {marker} ]; do sleep 0.01; done\n")
+    plan = Plan("salt", 60_000, (Subject(APP, preflight=Preflight("fit", (), 60_000)),))
+    stdin, environment = msgspec.json.encode(plan) + b"\n{}\n", {"HA_ROOT": root.prefix}
+    subprocess.run([sys.executable, "-m", "ha.drill"], input=stdin, env=environment, capture_output=True, check=True)
+    wait_until(lambda: not os.path.exists(f"/proc/{marker.read_text().strip()}/cwd"), 20, what="its end")
 
 
 def test_the_digest_of_a_file_depends_on_its_content_and_on_the_key(root):

@@ -4,8 +4,9 @@
 import pytest
 
 from ha.lrm.model.execution import DRILL_JOB_PREFIX, Done, KillAgent, RunAgent, RunDrillJob
+from ha.lrm.model.peers import CRMD
 from ha.lrm.msg import DrillEnded, RunDrill
-from ha.machine import Finished
+from ha.machine import Finished, Lost
 from ha.rmd.msg import StopResources
 from tests.unit.lrm.world import World, order
 
@@ -58,6 +59,14 @@ def test_an_emergency_stop_kills_the_job():
     world.crmd_says(FIRST)
     world.rmd_says(StopResources())
     assert world.calls == ["kill"]
+
+
+def test_the_job_ends_with_the_crmd_and_so_does_not_outlast_a_shutdown():
+    world = Drilling()
+    world.crmd_says(FIRST, SECOND)
+    world.give(Lost(CRMD))
+    world.end_job()
+    assert (world.calls, len(world.drills)) == (["kill"], 1)
 
 
 def test_no_job_begins_during_a_start_and_a_later_one_learns_its_age():
