@@ -6,7 +6,8 @@ from __future__ import annotations
 import secrets
 import time
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from typing import TypeVar
 
 import msgspec
 from msgspec.structs import replace
@@ -35,6 +36,8 @@ DEFAULT_TIMEOUT_S = 600
 ATTEMPTS = 3
 IDLE_WAIT_S = 30
 MAX_BATCH_BYTES = MAX_PROGRAM_FRAME_BYTES // 2
+
+T = TypeVar("T")
 
 
 def drill(root: Root, name: str | None = None, *, timeout_s: float = DEFAULT_TIMEOUT_S) -> Drill:
@@ -78,7 +81,7 @@ class Run:
         """The resources whose validate-all the budget did not cover."""
         self.processor_ms = 0
         """What the jobs of all nodes have cost."""
-        batches = list(_batches(tasks))
+        batches = list(_batches(tasks, _largest_subject))
         for batch in batches:
             self._drill(batch, None if budget_ms is None else budget_ms // len(batches))
 
@@ -112,16 +115,23 @@ class Run:
     def _run_controls(
         self, comparisons: dict[tuple[str, str], Comparison]
     ) -> dict[tuple[str, str], list[tuple[Control, Outcome]]]:
-        """Return the controls of each comparison with their outcomes, as far as its reference has answered."""
-        wanted: dict[str, list[tuple[tuple[str, str], Control]]] = defaultdict(list)
-        for key, comparison in comparisons.items():
-            for control in comparison.controls():
-                wanted[comparison.reference or ""].append((key, control))
-        plan = self._empty_plan()
-        reports = self._ask({node: replace(plan, controls=tuple(x for _, x in each)) for node, each in wanted.items()})
+        """Return the controls of each comparison with their outcomes, as far as its reference has answered.
+
+        The standbys of a resource need the same controls, which are run once.
+        """
+        wanted = [(key, each.reference or "", x) for key, each in comparisons.items() for x in each.controls()]
+        distinct = {(node, msgspec.json.encode(control)): control for _, node, control in wanted}
+        outcomes: dict[tuple[str, bytes], Outcome] = {}
+        for batch in _batches(distinct, lambda each: len(each[1])):
+            asked, plan = defaultdict(list), self._empty_plan()
+            for each in batch:
+                asked[each[0]].append(each)
+            plans = {node: replace(plan, controls=tuple(distinct[x] for x in each)) for node, each in asked.items()}
+            for node, report in self._ask(plans).items():
+                outcomes.update(zip(asked[node], report.controls, strict=True))
         found = defaultdict(list)
-        for node, report in reports.items():
-            for (key, control), outcome in zip(wanted[node], report.controls, strict=True):
+        for key, node, control in wanted:
+            if (outcome := outcomes.get((node, msgspec.json.encode(control)))) is not None:
                 found[key].append((control, outcome))
         return found
 
@@ -137,15 +147,19 @@ class Run:
         return reports
 
 
-def _batches(tasks: Sequence[Task]) -> Iterator[list[Task]]:
-    """Yield as many tasks at a time as fit into one request to each node. For most clusters, those are all."""
-    batch: list[Task] = []
+def _largest_subject(task: Task) -> int:
+    return max((len(msgspec.json.encode(each.subject)) for each in task.sites.values()), default=0)
+
+
+def _batches(items: Iterable[T], size_of: Callable[[T], int]) -> Iterator[list[T]]:
+    """Yield as many items at a time as fit into one request to each node. For most clusters, those are all."""
+    batch: list[T] = []
     size = 0
-    for task in tasks:
-        more = max((len(msgspec.json.encode(each.subject)) for each in task.sites.values()), default=0)
+    for item in items:
+        more = size_of(item)
         if batch and size + more > MAX_BATCH_BYTES:
             yield batch
             batch, size = [], 0
-        batch.append(task)
+        batch.append(item)
         size += more
     yield batch
