@@ -15,6 +15,14 @@ NODE_CHECK = "#node-check"
 """The private attribute with a node's configuration check. It names resources, which ACLs may hide."""
 
 
+def is_shared_record(node: str, name: str) -> bool:
+    """Return True for a node's check, and for an attribute of the whole cluster, whose owner is not a node.
+
+    A user under ACLs may not write these, because the status and the alerts repeat their texts and commands.
+    """
+    return node.startswith("#") or name == NODE_CHECK
+
+
 class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"attrd.{name}"):
     """The base class of attrd's messages."""
 

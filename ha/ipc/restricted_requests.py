@@ -8,14 +8,15 @@ A user who may read the whole CIB gets everything but the reports of other nodes
 and trials and drills, which run an agent with the caller's parameters, or the caller's check.
 
 The cib applies the ACLs itself. As in Pacemaker, stonithd and attrd accept every request of a member of haclient.
-But attrd withholds the shared records, such as the forecast, which name every resource.
+But attrd withholds the shared records, such as the forecast, which name every resource. Only root and
+hacluster may write those.
 """
 
 from __future__ import annotations
 
 from msgspec.structs import replace
 
-from ha.attrd.msg import NODE_CHECK, Attribute, Attributes
+from ha.attrd.msg import Attribute, Attributes, UpdateAttribute, is_shared_record
 from ha.crm.msg import AddNode, Cleanup, FailResource, FollowDrill, FollowTrial, GetState, RemoveNode, State, TryChecks
 from ha.ipc.restrictions import Reach
 from ha.logd.msg import GetEvidence, GetLevels, Reopen, SetLevel
@@ -34,6 +35,8 @@ _OPEN_REQUESTS: dict[str, tuple[type[Message], ...]] = {
 
 def is_open(worker: str, request: Message) -> bool:
     """Return True if every member of haclient may send this request to the worker."""
+    if isinstance(request, UpdateAttribute) and _is_shared_record(request):
+        return False
     return worker not in _OPEN_REQUESTS or isinstance(request, _OPEN_REQUESTS[worker])
 
 
@@ -47,6 +50,8 @@ def refusal(request: Message, reach: Reach) -> str:
         return "while enable-acl is set, only root and hacluster may try a check"
     if reach != "everything" and isinstance(request, FollowDrill):
         return "while enable-acl is set, only root and hacluster may drill a resource"
+    if reach != "everything" and isinstance(request, UpdateAttribute):
+        return "while enable-acl is set, only root and hacluster may change the cluster's own records"
     if reach == "part of the CIB":
         return "while enable-acl is set, this request needs the right to read the whole CIB"
     return ""
@@ -68,9 +73,8 @@ def without_details(answer: Message) -> Message:
     return _without_agent_output(answer) if isinstance(answer, FencingStatus) else answer
 
 
-def _is_shared_record(attribute: Attribute) -> bool:
-    """Return True for a node's check, and for an attribute of the whole cluster, whose owner is not a node."""
-    return attribute.node.startswith("#") or attribute.name == NODE_CHECK
+def _is_shared_record(attribute: Attribute | UpdateAttribute) -> bool:
+    return is_shared_record(attribute.node, attribute.name)
 
 
 def _without_resources(state: State) -> State:

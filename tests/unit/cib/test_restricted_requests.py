@@ -3,7 +3,7 @@
 
 import pytest
 
-from ha.attrd.msg import Attribute, Attributes
+from ha.attrd.msg import NODE_CHECK, Attribute, Attributes, UpdateAttribute
 from ha.crm.msg import Cleanup, FollowDrill, FollowTrial, GetState, State, TryChecks, WatchTimeline
 from ha.ipc.restricted_requests import has_details, is_open, refusal, without_details
 from ha.logd.msg import GetEvidence
@@ -20,6 +20,9 @@ REACHES = ("everything", "whole CIB", "part of the CIB")
         ("crmd", FollowTrial(request_id="1", node="n2", trial="t", resources=()), REACHES[:1]),
         ("crmd", TryChecks(request_id="1", node="n2", trials=(), within_ms=1), REACHES[:1]),
         ("crmd", FollowDrill(request_id="1", node="n2", drill="d"), REACHES[:1]),
+        ("attrd", UpdateAttribute(request_id="1", node="#readiness", name="resource-drill", value="x"), REACHES[:1]),
+        ("attrd", UpdateAttribute(request_id="1", name=NODE_CHECK, value=None), REACHES[:1]),
+        ("attrd", UpdateAttribute(request_id="1", name="#health-disk", value="red"), REACHES),
         ("lrmd", GetActivities(), REACHES[:2]),
         ("crmd", WatchTimeline(request_id="1"), REACHES[:2]),
         ("crmd", GetState(request_id="1"), REACHES),

@@ -182,6 +182,17 @@ def test_acls_apply_to_changes_that_attrd_and_the_dc_make(world, writable, reque
     assert is_allowed or "ACLs are on" in world.logged[-1]
 
 
+def test_acls_close_the_shared_records(world):
+    world.enable_acls("r1", write="//resources")
+    tool = world.connect("attrd")
+    tool.send('<op task="query" attr_name="resource-drill"/>')
+    world.answer(Attributes, attributes=[Attribute("#readiness", "resource-drill", "x")])
+    [(_, reply)] = tool.received()
+    assert len(reply) == 0
+    tool.send('<op task="update" attr_host="r1" attr_name="#node-check" attr_value="x" attr_is_private="1"/>')
+    assert (tool.operations(), world.asked) == (["destroy"], [])
+
+
 # Attributes ----------------------------------------------------------------------------------------------------------
 
 

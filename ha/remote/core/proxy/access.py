@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 
 from lxml import etree
 
-from ha.attrd.msg import UpdateAttribute
+from ha.attrd.msg import UpdateAttribute, is_shared_record
 from ha.cib.language.node_names import is_same_node
 from ha.cib.language.parse import parse_own
 from ha.cib.language.refusal import Rc
@@ -43,6 +43,8 @@ def check_attribute_update(node: str, update: UpdateAttribute) -> Task:
     """Raise Refused unless the remote node `node` may make this change in the status section."""
     if not (yield from acls_apply(node)):
         return
+    if is_shared_record(update.node, update.name):
+        raise Refused("while enable-acl is set, a remote host may not change the cluster's own records")
     [root] = yield from read_cib()
     state = next(_states(root, update.node), None)
     if state is None:

@@ -7,9 +7,18 @@ import re
 
 from lxml import etree
 
-from ha.attrd.msg import Attribute, Attributes, ClearFailures, QueryAttributes, Refresh, UpdateAttribute, Updated
+from ha.attrd.msg import (
+    Attribute,
+    Attributes,
+    ClearFailures,
+    QueryAttributes,
+    Refresh,
+    UpdateAttribute,
+    Updated,
+    is_shared_record,
+)
 from ha.cib.language.values import interval_ms, is_true
-from ha.remote.core.proxy.access import check_attribute_update
+from ha.remote.core.proxy.access import acls_apply, check_attribute_update
 from ha.remote.core.proxy.calls import Call, Refused, name_in
 from ha.remote.core.proxy.tasks import ATTRD, Ask, Asking, Task
 
@@ -59,7 +68,11 @@ def _query(call: Call) -> Task:
     if not name:
         raise Refused("the query names no attribute")
     reply = etree.Element("attrd_reply", t="attrd", subt="query")
-    if everywhere := (yield from _known(name, "")):
+    everywhere = yield from _known(name, "")
+    plain = [each for each in everywhere if not is_shared_record(each.node, each.name)]
+    if len(plain) < len(everywhere) and (yield from acls_apply(call.node)):
+        everywhere = plain
+    if everywhere:
         reply.set("attr_name", name)
         values = {each.node.lower(): each for each in everywhere}
         for shown in [node] if node else [each.node for each in reversed(everywhere)]:  # the tool reverses them
