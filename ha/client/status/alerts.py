@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Warns of each alert whose last delivery has failed. Pure functions.
+"""Warns of each alert whose last delivery has failed, or whose settings allow none. Pure functions.
 
 The shipped agents and `ha alert test` record their outcomes for all nodes. lrmd's account has those of other agents,
 and of a shipped agent that could not run. A failure ends with a later success that is recorded, or on its own node.
@@ -7,12 +7,13 @@ and of a shipped agent that could not run. A failure ends with a later success t
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
 from ha.client.problems import Problem, warning
 from ha.client.source.alert_deliveries import Delivery
 from ha.client.status.model import Finding
 from ha.client.status.observations import Observations
+from ha.config.validation.alerts import alert_findings
 from ha.crm.model.alerts import AlertAgent, read_alerts, sample_call
 from ha.lrm.model.alerts import settings_of
 from ha.masking import RECIPIENT, STORED, mask, mask_value
@@ -29,9 +30,20 @@ def delivery_findings(cluster: Cluster, observed: Observations) -> Iterator[Find
     if observed.deliveries is None:
         yield UNCHECKED
     for section in cluster.document.root.iterfind("configuration/alerts"):
-        for agent in read_alerts(section, cluster.now):
+        agents = read_alerts(section, cluster.now)
+        yield from _mistakes(cluster, {each.alert for each in agents})
+        for agent in agents:
             if failures := _failures(agent, cluster, observed):
                 yield _warning(agent, max(failures, key=lambda each: each.at_ms))
+
+
+def _mistakes(cluster: Cluster, enabled: Collection[str]) -> Iterator[Problem]:
+    """Yield what `ha apply` would refuse. `cibadmin` and `cibsecret` write it, and no delivery may be due for long."""
+    for configuration in cluster.document.root.iterfind("configuration"):
+        for each in alert_findings(configuration):
+            if each.severity == "error" and each.element in enabled:
+                remedy = f"correct it with `ha config edit`, then run: ha alert test {each.element}"
+                yield warning("alert-undeliverable", [each.element], mask(each.text), remedy)
 
 
 def _failures(agent: AlertAgent, cluster: Cluster, observed: Observations) -> list[Delivery]:

@@ -58,3 +58,17 @@ def test_a_failed_call_counts_until_a_later_success_and_that_of_a_review_only_on
 
 def test_without_attrd_the_deliveries_are_unchecked():
     assert findings(None) == [UNCHECKED]
+
+
+@pytest.mark.parametrize(("old", "new", "reason"), [
+    (HOOK, "chat.example.org/in/hushhush", "invalid webhook address"),
+    (f'<recipient id="pager-1" value="{HOOK}"/>', "", "has no recipient"),
+    ('<recipient id="pager-1"', '<instance_attributes id="p"><nvpair id="f" name="format" value="pagerduty"/>'
+     '</instance_attributes><recipient id="pager-1"', "needs the parameter routing_key"),
+])  # fmt: skip
+def test_an_alert_that_no_message_could_use_is_reported_before_the_first_one_is_lost(old, new, reason):
+    broken = CIB.replace(old.encode(), new.encode())
+    (found,) = findings({}, broken)
+    assert found.id == "alert-undeliverable:pager" and reason in found.text and "hushhush" not in found.text
+    disabled = '<meta_attributes id="m"><nvpair id="e" name="enabled" value="false"/></meta_attributes></alert>'
+    assert findings({}, broken.replace(b'</alert>\n<alert id="off"', f'{disabled}<alert id="off"'.encode())) == []
