@@ -18,7 +18,7 @@ from ha.client.alerts import wording
 from ha.client.alerts.evidence import MAX_TRACKED, Evidence
 from ha.client.alerts.model import Case, Notice, Threat, Threats
 from ha.client.problems import Problem
-from ha.client.status.readiness import NO_ANSWER
+from ha.client.status.readiness import NO_ANSWER, readiness_warnings
 
 LASTING_MS = 600_000
 SUSPENDED_MS = 86_400_000
@@ -50,9 +50,7 @@ def reminders(threats: Threats, evidence: Evidence) -> list[Notice]:
 
 
 def _warnings(evidence: Evidence) -> dict[str, Problem]:
-    return {
-        each.id: each for each in evidence.status.problems if (each.severity, each.check) == ("warning", "readiness")
-    }
+    return {each.id: each for each in readiness_warnings(evidence.status)}
 
 
 class _Review:

@@ -42,7 +42,7 @@ def make_forecast(
     return Forecast(
         digest=digest,
         expires_at_s=_expiry(cluster, baseline),
-        losses=tuple(_loss(each, before) for each in diagnoses),
+        losses=tuple(_loss(each, before, has_fencing=cluster.fencing_enabled) for each in diagnoses),
         warnings=tuple(map(_masked, warnings_of(diagnoses, before, diagnoser.suspensions, diagnoser.offline))),
         unchecked=_unchecked(diagnoses, before),
         ties={} if cluster.no_quorum_policy == "ignore" else _ties(baseline),
@@ -61,7 +61,7 @@ def _ties(baseline: Baseline) -> dict[str, tuple[str, ...]]:
     return {lost: names for lost, names in others.items() if Survivors(baseline.settings, names, [lost]).is_half}
 
 
-def _loss(diagnosis: Diagnosis, before: Mapping[str, Placement]) -> NodeLoss:
+def _loss(diagnosis: Diagnosis, before: Mapping[str, Placement], *, has_fencing: bool) -> NodeLoss:
     case = diagnosis.case
     effects = [_effect(each, before[each.resource], diagnosis) for each in case.outcomes]
     effects.sort(key=lambda each: (not each.is_problem, each.result not in (*DOWN, "unknown")))
@@ -69,6 +69,7 @@ def _loss(diagnosis: Diagnosis, before: Mapping[str, Placement]) -> NodeLoss:
     loss = NodeLoss(
         diagnosis.node, None if is_unknown else diagnosis.is_survived, tuple(effects),
         notes=tuple(map(mask, case.notes)), recovery_ms=case.recovery.bound_ms if case.recovery else None,
+        needs_fencing=diagnosis.is_reported and not has_fencing,
     )  # fmt: skip
     return loss.with_at_most(MAX_EFFECTS)
 

@@ -67,6 +67,8 @@ class NodeLoss(Struct, frozen=True):
     """The longest time until the last resource is back, by the timeouts. None if nothing has to be started."""
     is_current: bool = True
     """False if the cluster has changed since the rehearsal, and the next one is pending."""
+    needs_fencing: bool = False
+    """Nothing would be recovered, because fencing is disabled. The warning `no-fencing` is the only one about that."""
 
     def with_at_most(self, count: int) -> NodeLoss:
         """Return the record that lists only the first `count` effects."""

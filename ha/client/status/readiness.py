@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ha.client.problems import Problem
 from ha.client.status.alerts import delivery_findings
 from ha.client.status.live_readiness import live_findings
 from ha.client.status.model import Finding, Readiness, Status
@@ -26,17 +27,23 @@ def readiness_findings(cluster: Cluster, observed: Observations) -> Iterator[Fin
     yield from delivery_findings(cluster, observed)
 
 
+def readiness_warnings(status: Status) -> list[Problem]:
+    """Return the warnings about readiness that count. They include disabled fencing where a failover needs it."""
+    needs_fencing = any(each.needs_fencing for each in status.losses)
+    return [
+        each for each in status.problems if each.check == "readiness" or (needs_fencing and each.code == "no-fencing")
+    ]
+
+
 def readiness_of(status: Status, *, is_complete: bool, sees_all: bool = True) -> Readiness:
     """Return the readiness of a concluded status.
 
     `is_complete` is False if a part of readiness, fencing or the workers could not be checked.
     `sees_all` is False for a CIB file and under ACLs, where a resource may only seem to be missing.
     """
-    if any(each.check in ("readiness", "fencing") or each.code in _NO_RECOVERY for each in status.problems):
+    is_unfenceable = any(each.check == "fencing" or each.code in _NO_RECOVERY for each in status.problems)
+    if is_unfenceable or readiness_warnings(status):
         return "not-ready"
-    is_unfenced = any(each.code == "no-fencing" for each in status.problems)
-    if is_unfenced and any(each.survives is False for each in status.losses):
-        return "not-ready"  # that warning is all that two nodes without fencing get
     if not sees_all:
         return "unknown"
     # What a fenced node's absence costs is for the rehearsal to find: the others may well survive one more loss.

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 from ha.client.alerts.evidence import Evidence
 from ha.client.alerts.model import Threats
 from ha.client.alerts.threats import reminders, reviewed
+from ha.client.forecast.record import NodeLoss
 from ha.client.problems import warning
 from ha.client.status.model import Accepted, NodeStatus, ResourceStatus, Status
 
@@ -130,3 +131,9 @@ def test_warnings_that_begin_together_share_their_messages(story):
     (reminder,) = reminders(story.record, story.evidence)
     assert (reminder.incident, [each.id for each in reminder.problems]) == (story.sent[0].incident, [STUCK.id])
     assert story.minutes(2) == ["OVER: link-down, no-failover"]
+
+
+@pytest.mark.parametrize(("needs_fencing", "sent"), [(True, ["PROBLEM: fencing is disabled"]), (False, [])])
+def test_disabled_fencing_is_reported_if_the_failover_needs_it(story, needs_fencing, sent):
+    losses = (NodeLoss("n2", False, needs_fencing=needs_fencing),)
+    assert story.minutes(11, warning("no-fencing", (), "fencing is disabled"), losses=losses) == sent

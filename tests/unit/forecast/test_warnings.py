@@ -6,6 +6,7 @@ from functools import partial
 import pytest
 import yaml
 
+from ha.client.status.readiness import readiness_warnings
 from ha.pe.view import primitives
 from tests.examples import FOLDER
 from tests.unit.forecast.clusters import DATABASE, PAIR, REPLICATED, Idle
@@ -177,6 +178,14 @@ def test_what_the_status_reports_about_fencing_is_not_repeated(idle, given):
     cluster = idle(**given)
     assert cluster.warnings() == {} and survives(cluster)["n1"] is False
     assert cluster.status().readiness == "not-ready"
+
+
+@pytest.mark.parametrize(("nodes", "ids"), [(("n1", "n2"), ["no-fencing"]), (("n1", "n2", "n3"), ["no-failover:web"])])
+def test_disabled_fencing_is_about_readiness_only_where_it_is_the_cause(idle, nodes, ids):
+    cluster = idle(nodes, fencing={}, options={"stonith-enabled": False})
+    for node in nodes[1:]:
+        cluster.uninstall(node, "web")
+    assert [each.id for each in readiness_warnings(cluster.status())] == ids
 
 
 def remote_cluster(idle, *constraints):
