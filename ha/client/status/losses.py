@@ -59,7 +59,7 @@ class LossCheck:
             return self._earlier()
         if not (self._is_at_rest and _is_small(cluster)):
             dc = self._observed.reports.get(cluster.dc.name) if cluster.dc else None
-            return self._earlier(NOT_ON_DC if dc is not None and _is_before_forecasts(dc.release) else PENDING)
+            return self._earlier(NOT_ON_DC if dc is not None and dc.is_before_0_4 else PENDING)
         try:
             return self._current(self._rehearsed())
         except Exception as failure:  # whatever goes wrong in a rehearsal, the operator needs the rest of the status
@@ -98,10 +98,6 @@ class LossCheck:
 
 def _is_small(cluster: Cluster) -> bool:
     return len(cluster.nodes) * sum(1 for _ in primitives(cluster.resources)) <= SMALL
-
-
-def _is_before_forecasts(release: str) -> bool:
-    return release.startswith(("0.1.", "0.2.", "0.3."))
 
 
 def _lasting(stored: Forecast, cluster: Cluster, online: set[str]) -> Iterator[Problem]:

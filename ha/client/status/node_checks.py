@@ -35,7 +35,7 @@ def node_check_findings(
     earlier, missing = [], []
     for name in (each for each in online_members(cluster) if each not in leaving):
         record, member = records.get(node_key(name)), reports.get(name, MemberReport(name, gap="not asked"))
-        if member.gap == "earlier release" or member.release == "0.3.0":
+        if member.is_before_0_4:
             earlier.append(name)
         elif record is not None and cluster.now < record.expires_at_s:
             fresh[node_key(name)] = record
