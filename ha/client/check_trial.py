@@ -67,7 +67,7 @@ def try_checks(root: Root, plan: Plan) -> CheckReport:
     for changed in plan.checks:
         for node in (*changed.running_on, *changed.possible_on):
             if MASK in changed.check.target:
-                reason = "a plan does not use the secret in its URL, so it is tried only when the change is made"
+                reason = "the plan has only a mask for the secret in its URL"
                 tried.append(Tried(changed, node, CheckOutcome("unknown", reason)))
             else:
                 wanted[node].append(changed)

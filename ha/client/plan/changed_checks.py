@@ -8,10 +8,11 @@ from collections.abc import Iterable
 
 from lxml import etree
 from lxml.etree import _Element as Element
+from msgspec.structs import replace
 
 from ha.cib.language.checks import ATTRIBUTES, KINDS
 from ha.client.check.resource_checks import ResourceChecks
-from ha.client.plan.model import ChangedCheck, Step, configured_name
+from ha.client.plan.model import ChangedCheck, Plan, Step, configured_name
 from ha.pe.model.cluster import Cluster
 from ha.pe.view import is_there, primitives, view_of
 
@@ -34,6 +35,17 @@ def changed_checks(before: Element, after: Element, steps: Iterable[Step], now_s
             possible_on = tuple(node for node in cluster_nodes if node in others)
             found.append(ChangedCheck(name, check, running_on, possible_on))
     return tuple(found)
+
+
+def with_secrets(shown: Plan, real: Plan, cib: Element, now_s: int) -> Plan:
+    """Return the plan `shown`, which has masks for secrets, with the checks that the same change of `cib` really sets.
+
+    A check that equals the stored one stays in the list. Otherwise the list would confirm a guess of its secret.
+    """
+    stored = ResourceChecks(view_of(etree.tostring(cib), now_s)).valid
+    checks = stored | {each.resource: each.check for each in real.checks}
+    unmasked = (replace(each, check=checks.get(each.resource, each.check)) for each in shown.checks)
+    return replace(shown, checks=tuple(unmasked))
 
 
 def _may_differ(before: Element, after: Element) -> bool:

@@ -13,6 +13,7 @@ import pkgutil
 import signal
 import socket
 import threading
+import time
 from collections.abc import Iterable
 
 import msgspec
@@ -25,6 +26,7 @@ from ha.client.configuration import parse_form
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.exporting import masked_yaml
+from ha.client.plan.changed_checks import with_secrets
 from ha.client.plan.model import Difference, Plan
 from ha.client.process.signals import unwound_by_signals
 from ha.client.proposals import commit
@@ -34,7 +36,7 @@ from ha.client.secrets.declared import declared_secrets
 from ha.client.source.cib import noting_delayed_writes
 from ha.client.source.idle import Stalled
 from ha.config.form.reading import Form
-from ha.masking import mask, mask_output
+from ha.masking import MASK, mask, mask_output
 from ha.mgmtd.forms.model import FieldError
 from ha.mgmtd.jobs import model
 from ha.mgmtd.jobs.model import Answer, Change, ChangeJob, Job, Message, Operation, PlanJob, Tags, Yaml
@@ -94,14 +96,20 @@ class Work:
             document = pkgutil.resolve_name(job.reader)(self._root, cib, *job.arguments)
             return model.Document(msgspec.Raw(msgspec.json.encode(document)), etag_of(cib))
         if isinstance(job, PlanJob):
-            intent, cib = self._plan(self._subject(job.subject, cib), job.tags, for_writing=False)
-            return Answer(self._shown(intent), etag_of(cib))
+            return self._dry_run(self._subject(job.subject, cib), job.tags)
         form = self._form(job.data, cib) if job.data else None
         with unwound_by_signals():  # so that the workers' semaphores are removed
             report = rehearse(self._root, form, lose=job.lose, on_progress=lambda *at: self._send(model.Progress(*at)))
         problems = tuple(replace(each, text=self._masked(each.text)) for each in report.problems)
         report = replace(report, warnings=tuple(each.text for each in problems), problems=problems)
         return model.Rehearsed(msgspec.Raw(msgspec.json.encode(report)))
+
+    def _dry_run(self, subject: Operation | Form, tags: Tags) -> Answer:
+        intent, cib = self._plan(subject, tags, for_writing=False)
+        plan = intent.proposal.plan
+        if any(MASK in each.check.target for each in plan.checks):  # any query in a URL is masked
+            plan = with_secrets(plan, self._propose(subject).proposal.plan, cib, int(time.time()))
+        return Answer(self._shown(intent._replace(proposal=replace(intent.proposal, plan=plan))), etag_of(cib))
 
     def _change(self, job: ChangeJob) -> Answer:
         subject = self._subject(job.subject, self._current(job.tags))

@@ -90,3 +90,19 @@ def test_only_a_token_that_may_write_a_check_can_have_it_tried(cluster, mgmtd, f
             response = api.put("/v1/config?dry_run=true", content=configuration("{command: ready}"))
         assert (response.status_code, ran.exists()) == (status, role is Role.ADMIN)
     assert any("fails on n2: exit code 1" in each for each in response.json()["failed_checks"])
+
+
+def test_a_plan_tries_a_url_with_a_secret_and_does_not_confirm_a_guess_of_it(cluster, mgmtd, file):
+    with socket.socket() as closed, mgmtd.client(create_token(cluster.layout.root("n1"), "url", Role.ADMIN)) as api:
+        closed.bind(("127.0.0.1", 0))
+        url = f"http://127.0.0.1:{closed.getsockname()[1]}/health?key="
+        wait_for(lambda: api.get("/v1/status").status_code == 200, "the token")
+        cluster.run("n1", "ha", "resource", "set", "web", "--meta", f"check-http={url}{TOKEN}")
+        right, wrong = (
+            api.post("/v1/resources/web/edit?dry_run=true", json={"values": {"meta.check-http": url + guess}})
+            for guess in (TOKEN, TOKEN[::-1])
+        )
+    cluster.run("n1", "ha", "resource", "set", "web", "--unset-meta", "check-http")
+    (failure,) = right.json()["failed_checks"]
+    assert "fails on n2: Connection refused" in failure and TOKEN not in right.text
+    assert wrong.json()["warnings"] == right.json()["warnings"]
