@@ -49,7 +49,7 @@ function log({ nodes, resources }) {
 
 /** A roll ends its own standby. */
 function endStandby({ nodes, status }) {
-  if (status.problems.some(({ code }) => code === "roll-unfinished")) return null;
+  if (allProblems(status).some(({ code }) => code === "roll-unfinished")) return null;
   return nodes.filter((node) => has(node, "standby")).map(({ name }) => verb("nodes", "online", name, `End the standby of ${name}`));
 }
 

@@ -19,8 +19,9 @@ from ha.mgmtd.verbs import FormValues
 
 _FORMS = "ha.mgmtd.forms"
 _WITH_AGENT = ("resource", "device")
+_PLANNERS = {**dict.fromkeys(_WITH_AGENT, "resource_changes"), "alert": "alert_forms"}
 
-Kind = FromPath[Literal["resource", "device", "location", "colocation", "order"]]
+Kind = FromPath[Literal["resource", "device", "location", "colocation", "order", "alert"]]
 Collection = FromPath[Literal["resources", "constraints"]]
 Name = Annotated[str | None, QueryParameter(max_length=255, pattern=r"^[^\x00-\x1f]*$")]
 
@@ -39,6 +40,8 @@ def form_routes(node: Node, changes: Changes) -> Router:
     async def new(kind: Kind, agent: Name = None) -> Response[bytes]:
         if kind in _WITH_AGENT:
             return await forms.answer(f"{_FORMS}.resource_forms:new", kind, agent or "")
+        if kind == "alert":
+            return await forms.answer(f"{_FORMS}.alert_forms:new")
         return await forms.answer(f"{_FORMS}.constraint_forms:new", kind)
 
     @get("/v1/forms/edit/{collection:str}/{name:str}", summary="The form for an object", responses=returns(WebForm))
@@ -47,12 +50,12 @@ def form_routes(node: Node, changes: Changes) -> Router:
         return await forms.answer(f"{_FORMS}.{reader}", name)
 
     @post(
-        "/v1/forms/new/{kind:str}", status_code=200, summary="Create a resource, a fence device or a constraint",
+        "/v1/forms/new/{kind:str}", status_code=200, summary="Create a resource, device, constraint or alert",
         responses=CHANGE_ANSWERS, dependencies=MODE,
     )  # fmt: skip
     async def create(kind: Kind, mode: NamedDependency[Mode], data: JSONBody[FormValues]) -> Response[Change]:
-        planner = "resource_changes:create" if kind in _WITH_AGENT else "constraint_forms:create"
-        return await carry_out(changes, Operation(f"{_FORMS}.{planner}", kind, {"values": data.values}), mode)
+        planner = f"{_FORMS}.{_PLANNERS.get(kind, 'constraint_forms')}:create"
+        return await carry_out(changes, Operation(planner, kind, {"values": data.values}), mode)
 
     @get("/v1/forms/options", summary="The form for the cluster options", responses=returns(WebForm))
     async def options() -> Response[bytes]:

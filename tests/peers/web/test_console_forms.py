@@ -129,6 +129,16 @@ def test_the_clusters_maintenance_is_set_in_the_form_and_ended_by_its_remedy(con
     assert "maintenance-mode" not in console.ha("config", "export")
 
 
+def test_a_webhook_is_added_with_its_format(console, page):
+    console.log_in(page, at="#/config")
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        url = f"http://127.0.0.1:{closed.getsockname()[1]}/hook"
+        submit(page, "Add alert", {"Name": "chat", "Webhook's URL": url, "Format": "slack"}, "alert chat")
+        assert "webhook (slack)" in console.ha("alert", "list")
+        console.ha("alert", "delete", "chat")
+
+
 def test_a_plan_sets_the_work_of_a_busy_cluster_apart(cluster, console, page):
     console.log_in(page, "operator")
     cluster.run("n1", "cibadmin", "-C", "-o", "resources", "-X", cluster.recorder("slow", start_delay=15))

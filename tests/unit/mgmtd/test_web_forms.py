@@ -7,7 +7,7 @@ from ha.cib.language import checks
 from ha.client.changes import current_cib
 from ha.client.errors import ClientError
 from ha.client.proposals import commit
-from ha.mgmtd.forms import constraint_forms, option_forms, resource_changes, resource_forms
+from ha.mgmtd.forms import alert_forms, constraint_forms, option_forms, resource_changes, resource_forms
 from ha.mgmtd.forms.model import FieldError
 from ha.root import Root
 
@@ -232,3 +232,23 @@ def test_a_preflight_is_entered_in_its_section_and_a_mistake_stands_at_its_field
     with pytest.raises(FieldError) as refusal:
         resource_changes.edit(root, "b", {"meta.preflight-same": "etc/shop"}, for_writing=True)
     assert list(refusal.value.fields) == ["meta.preflight-same"]
+
+
+PAGER = {"name": "pager", "webhook": "https://events.example.org/hush-url", "format": "pagerduty"}
+
+
+def test_a_new_webhook_has_its_format_and_its_plan_has_no_secret(root):
+    proposal = alert_forms.create(root, "alert", {**PAGER, "routing_key": "hush-key"})
+    assert "hush" not in repr((proposal.plan.differences, proposal.warnings))
+    assert {"pagerduty", "hush-key", PAGER["webhook"]} <= set(written(root, proposal).values())
+
+
+@pytest.mark.parametrize(("values", "keys"), [
+    (PAGER, ["routing_key"]), ({**PAGER, "webhook": "hush-url"}, ["webhook"]), ({**PAGER, "name": "web"}, ["name"]),
+    ({"name": "team"}, ["mail", "webhook"]), ({**PAGER, "mail": "ops@example.org"}, ["mail", "webhook"]),
+    ({"name": "team", "mail": "ops@example.org", "format": "slack"}, ["format"]),
+])  # fmt: skip
+def test_a_mistake_in_a_new_alert_stands_at_its_field(root, values, keys):
+    with pytest.raises(FieldError) as refusal:
+        alert_forms.create(root, "alert", values)
+    assert list(refusal.value.fields) == keys and "hush" not in str(refusal.value)

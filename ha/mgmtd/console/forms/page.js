@@ -185,7 +185,7 @@ async function show(container, options, resource) {
 /** The view for a new object. A constraint may begin with `resource`. */
 export function mountNew(container, { params: [kind, resource], signal }) {
   const path = url`/v1/forms/new/${kind}`;
-  const back = resource ? url`#/resources/${resource}` : { resource: "#/", device: "#/fencing" }[kind] ?? "#/constraints";
+  const back = resource ? url`#/resources/${resource}` : { resource: "#/", device: "#/fencing", alert: "#/config" }[kind] ?? "#/constraints";
   return show(container, { source: path, target: path, back, signal }, resource);
 }
 

@@ -25,7 +25,8 @@ export async function mount(container, { signal }) {
   const subtitle = may("admin") ? "Nothing changes until you have seen the plan and confirmed it." : "Read only: editing needs the role admin.";
   const [actions, body] = [h("div", { class: "row" }), h("div", { class: "stack" }, loading("Loading the configuration…"))];
   const link = (href, text) => h("a", { class: "button", href }, text);
-  const links = [may("admin") && link("#/options", "Cluster options"), link("#/config/history", "History")];
+  const forms = may("admin") ? [link("#/options", "Cluster options"), link("#/new/alert", "Add alert")] : [];
+  const links = [...forms, link("#/config/history", "History")];
   fill(container, pageHeader("Configuration", subtitle, links, actions), body);
   if (draft?.user !== store.session.name || !may("admin")) draft = null;
   try {
