@@ -17,10 +17,12 @@ def with_due_steps(plan: Plan, due: Sequence[Step]) -> Plan:
     """Return the plan with `is_due` set on each step that is among `due`, the actions without the change.
 
     If the change cancels one of a resource's due actions, all its steps count as caused by the change. For example, the
-    stop that would have begun a move is the change's own if the resource then stays down.
+    stop that would have begun a move is the change's own if the resource then stays down, but not if only the move's
+    destination changes.
     """
-    planned = {_action(step) for step in plan.steps}
-    diverted = {configured_name(step.resource) for step in due if not step.is_minor and _action(step) not in planned}
+    planned = {(step.operation, step.resource) for step in plan.steps}
+    cancelled = (step for step in due if not step.is_minor and (step.operation, step.resource) not in planned)
+    diverted = {configured_name(step.resource) for step in cancelled}
     left = Counter(_action(step) for step in due if configured_name(step.resource) not in diverted)
     steps = []
     for step in plan.steps:

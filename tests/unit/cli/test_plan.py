@@ -16,6 +16,7 @@ from ha.cli.render.plan import describe
 from ha.client import nodes
 from ha.client.changes import plan_between
 from ha.client.plan import edits
+from ha.client.plan.due_work import with_due_steps
 from ha.client.plan.model import Plan, PlanError, Step, load
 from ha.client.plan.prediction import predict
 from ha.pe.io.collector import paused_collector
@@ -222,6 +223,12 @@ def test_the_work_of_a_busy_cluster_is_not_listed_as_caused_by_the_change() -> N
 
 def test_a_due_stop_is_the_changes_own_if_the_resource_then_stays_down() -> None:
     assert _caused(plan_between(_moving(), _moving(A={"target-role": "Stopped"}), NOW)) == ["stop A n1"]
+
+
+def test_a_due_stop_stays_due_if_the_change_only_gives_the_move_another_destination() -> None:
+    made = plan_between(_moving(), _moving(B={"priority": "1"}), NOW)
+    due = [msgspec.structs.replace(step, node="n3") if step.operation == "start" else step for step in made.steps]
+    assert _caused(with_due_steps(made, due)) == ["start A n2"]
 
 
 def test_the_moves_that_follow_from_a_transient_value_are_the_changes_own(
