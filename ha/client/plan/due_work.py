@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Tells the actions that a change causes from those that a busy cluster would take without it. No I/O."""
+"""Separates the actions that a change causes from those that a busy cluster would take without it. No I/O."""
 
 from __future__ import annotations
 

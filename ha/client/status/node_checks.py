@@ -49,7 +49,7 @@ def node_check_findings(
     if earlier:
         yield f"the configuration check of {listed(earlier)} is not available before the upgrade to release 0.4.0"
     if missing:
-        remedy = "check that toolsd runs there, and see its lines in: ha log show"
+        remedy = "check that the clocks agree and that toolsd runs there, and see its lines in: ha log show"
         yield f"there is no recent configuration check of {listed(missing)}; {remedy}"
 
 
