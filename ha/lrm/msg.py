@@ -239,6 +239,8 @@ class RecurringLine(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """The age of the run in progress, or None if there is none."""
     late_ms: int | None = None
     """The time since the next run should have begun. It is negative before that."""
+    took_ms: int = 0
+    """How long the latest run took. It is 0 if that is not known, or if the run has no exit code."""
 
     @property
     def is_overdue(self) -> bool:

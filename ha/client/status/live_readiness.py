@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The findings about readiness that come with the members' reports: links, votes, absent nodes and failing checks."""
+"""The findings about readiness that come with the members' reports: links, votes, absent nodes, checks and monitors."""
 
 from __future__ import annotations
 
@@ -18,6 +18,9 @@ from ha.masking import mask
 from ha.pe.core.status.failcounts import base_name
 from ha.pe.model.cluster import Cluster
 
+SLOW_SHARE = 0.75
+"""A monitor is slow from this share of its timeout on."""
+
 
 def live_findings(cluster: Cluster, observed: Observations) -> Iterator[Finding]:
     """Yield the warnings, and the members that have left out their part. One without any report is in `members`."""
@@ -33,6 +36,7 @@ def live_findings(cluster: Cluster, observed: Observations) -> Iterator[Finding]
         voters = {name for each in votings.values() for name in each.votes}
         yield from never_joined(receptions, {node_key(node.name) for node in cluster.nodes}, voters)
     yield from _failing_checks(reports)
+    yield from _slow_monitors(reports)
     if votings:
         lacking = [name for name in sorted(reports) if name not in votings or name not in receptions]
         earlier = [name for name in lacking if reports[name].release.startswith("0.3.")]
@@ -50,3 +54,14 @@ def _failing_checks(reports: Mapping[str, NodeReport]) -> Iterator[Problem]:
             count = f"has failed {each.failures} of the {each.limit} times in a row that make {name} fail"
             text = mask(f"the {each.check} on {node} {count}: {each.reason}")
             yield warning("check-failing", [name, node], text, f"look at {name} on {node}, and there: ha log show")
+
+
+def _slow_monitors(reports: Mapping[str, NodeReport]) -> Iterator[Problem]:
+    """Yield a warning for each monitor whose latest run has come close to its timeout."""
+    for node, report in sorted(reports.items()):
+        for each in report.recurring:
+            if each.took_ms and each.took_ms >= SLOW_SHARE * each.timeout_ms:
+                name, took = base_name(each.resource_id), f"{each.took_ms / 1000:.1f} s of {each.timeout_ms / 1000:g} s"
+                text = f"the {each.operation} of {name} on {node} has taken {took}, and its timeout would be a failure"
+                remedy = f"check the load on {node}, or raise that timeout: ha config edit"
+                yield warning("monitor-slow", [name, node], text, remedy)

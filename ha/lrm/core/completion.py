@@ -151,6 +151,7 @@ class Completion:
                 self._slots.reject_waiting(queue, again, HAS_MIGRATED)
             return
         known = task.recurring
+        known.took_ms = result.exec_ms if result.status == "done" else 0
         self._recurring.schedule_next_run(queue, known)
         if self._excuses.excuse(result, outcome.started_ms or task.begun_ms):
             self._drop_excused(queue, known, drop)

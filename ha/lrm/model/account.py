@@ -34,6 +34,7 @@ def _recurring_line(queue: ResourceQueue, known: Recurring, now: Instant) -> Rec
         last_run_ms=None if known.ended_at is None else now - known.ended_at,
         running_ms=now - task.begun_ms if task is not None and task.recurring is known else None,
         late_ms=None if known.due_at is None else now - known.due_at,
+        took_ms=known.took_ms,
     )
 
 

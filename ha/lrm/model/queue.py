@@ -72,6 +72,8 @@ class Recurring(Struct, eq=False):
     """The last sign of life for the next result: the end of the previous run, or the exit of a watched process."""
     ended_at: Instant | None = None
     """The end of the latest run under this lrmd."""
+    took_ms: int = 0
+    """How long that run took, or 0 if it has no exit code."""
     due_at: Instant | None = None
     """When the pending or the next run should begin, at the latest. None on a remote node, which has its own timers."""
 

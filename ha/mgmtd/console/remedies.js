@@ -93,7 +93,7 @@ const TABLE = [
   [["target-role"], [start]],
   [["operation-failed", "failed-too-often", "resource-blocked"], [cleanUp, explain, log]],
   [["resource-not-running", "instances-missing", "not-promoted", "multiple-active", "action-blocked"], [explain]],
-  [["check-failing"], [log, edit]],
+  [["check-failing", "monitor-slow"], [log, edit]],
   [["restart-loop", "stop-slow", "monitor-missing", "monitor-overdue"], [explain, log]],
   [["resource-unmanaged", "shutdown-blocked", "check", "parameter", "missing-parameter", "parameter-value"], [edit]],
   [["unit-unusable", "program-missing", "file-missing", "validation-failed", "preflight-failed", "files-differ"], [drill]],

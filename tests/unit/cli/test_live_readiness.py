@@ -13,7 +13,7 @@ from ha.corosync.model.links import addresses_of_others
 from ha.heartbeat.model import tie_breaker
 from ha.heartbeat.msg import MediumLine, NodeLine, Nodes
 from ha.lrm.msg import FailingCheck
-from tests.unit.cli.test_verdict import NODES, member, status, texts
+from tests.unit.cli.test_verdict import MONITOR, NODES, member, status, texts
 
 VOTING = Voting(votes=dict.fromkeys(NODES, 1), members=("n1", "n2", "n3"))
 BOTH = {"eth0": True, "eth1": True}
@@ -243,6 +243,15 @@ def test_a_new_node_that_receives_nothing_names_its_peers_and_their_addresses():
 
 
 # Checks
+
+
+def test_a_monitor_close_to_its_timeout_is_a_warning():
+    def after_a_run_of(took_ms):
+        return status(None, member("n2", recurring=(replace(MONITOR, took_ms=took_ms),)))
+
+    assert after_a_run_of(14_999).problems == ()
+    problem = only_warning(after_a_run_of(15_000))
+    assert problem.id == "monitor-slow:a,n2" and "has taken 15.0 s of 20 s" in problem.text
 
 
 def test_a_failing_check_is_a_warning_without_secrets():
