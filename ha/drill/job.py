@@ -91,13 +91,15 @@ class Examination:
     def _installation(self, subject: Subject) -> Facts:
         agent, unit = _agent_of(subject), self._units.get(subject.resource.id)
         if unit is not None and unit.load_state != "not-found":
-            state = "" if unit.load_state == "loaded" else unit.load_state
-            return Facts(unit_state=state, command_to_disable="" if state else self._agents.command_to_disable(agent))
+            if unit.load_state != "loaded":
+                return Facts(unit_state=unit.load_state)
+            command = self._agents.command_to_disable(agent)
+            return Facts(unknown_accounts=unit.unknown_accounts(), command_to_disable=command)
         if (path := self._agents.path(agent)) is None:
             kind = "unit" if agent.agent_class == "systemd" else "agent"
             return Facts(missing=f"the {kind} {agent.type if kind == 'unit' else agent} is not installed")
         if not os.access(path, os.X_OK):
-            return Facts(missing=f"the agent {path} is not executable")
+            return Facts(missing=f"the agent {path} is not installed as an executable file")
         return Facts(command_to_disable=self._agents.command_to_disable(agent))
 
     def _preflight(self, subject: Subject, isolation: Isolation | None = None) -> Outcome | None:

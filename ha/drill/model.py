@@ -73,6 +73,7 @@ class Outcome(Struct, frozen=True, omit_defaults=True):
     refused_writes: int = 0
     """How often the output complains of a read-only file system."""
     lacks_command: bool = False
+    lacks_secret: bool = False
 
 
 class Place(Struct, frozen=True, omit_defaults=True):
@@ -98,6 +99,8 @@ class Facts(Struct, frozen=True, omit_defaults=True):
     """Why the agent or unit is not there."""
     unit_state: str = ""
     """The LoadState of a unit that exists and cannot be started, such as "masked"."""
+    unknown_accounts: tuple[str, ...] = ()
+    """The users and groups of the unit that the node lacks, such as "the user shop"."""
     command_to_disable: str = ""
     """Set if the service starts at boot."""
     unit_places: dict[str, Place] = {}

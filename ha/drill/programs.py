@@ -25,6 +25,8 @@ from ha.runner.output import masked, secrets_of
 MAX_REASON_LENGTH = 240
 _LACKS_COMMAND = re.compile(r"couldn't find command|: (command )?not found$|binary not found", re.MULTILINE)
 """As the shell and ocf-binaries of resource-agents report it."""
+_LOGGED_ERROR = re.compile(r"\bERROR: (.+)")
+"""A line of `ocf_log err`."""
 
 
 class Programs:
@@ -44,7 +46,7 @@ class Programs:
             )  # fmt: skip
             end = call_isolated(self._root, job, Isolation(True, subject.mounts, is_offline))
         except (secrets.SecretError, CallError) as error:
-            return Outcome("unusable", str(error))
+            return Outcome("unusable", str(error), lacks_secret=isinstance(error, secrets.SecretError))
         except SandboxError as error:
             return Outcome("skipped", f"validate-all was left out, because it cannot be isolated: {error}")
         hidden = secrets_of(job, declared)
@@ -78,6 +80,8 @@ class Programs:
             return Outcome("timeout", f"no answer within {job.timeout_ms / 1000:g} s")
         shown = masked(end, hidden)
         output = (shown.stdout + b"\n" + shown.stderr).decode(errors="replace")
+        if reason and (cause := _LOGGED_ERROR.search(output)) and reason not in cause[1]:
+            reason = f"{reason}: {cause[1]}"  # such as IPaddr2's "[findif] failed"
         reason = reason or guess_error(output) or f"{'exit code' if end.fate == 'exited' else 'signal'} {end.code}"
         general = re.sub(r"[\d\s]+", " ", re.sub(rf"\b{re.escape(self._root.node_name())}\b", "", output))
         is_named = (re.search(rf"(?<![\w./]){re.escape(each)}(?![\w-]|\.\w)", output) for each in subject.supplied)

@@ -93,6 +93,10 @@ class Comparison:
             cause = f"its unit {unit} is masked" if is_masked else f"its unit {unit} is invalid ({facts.unit_state})"
             remedy = f"run on {node}: systemctl {'unmask' if is_masked else 'status'} {unit}"
             yield warning("unit-unusable", [name, node], self._cannot(cause), self._then(remedy))
+        if facts.unknown_accounts:
+            cause = f"{node} lacks {' and '.join(facts.unknown_accounts)}, which its unit {unit} needs"
+            remedy = f"create that account on {node}, with the same numeric id as on the other nodes"
+            yield warning("unit-unusable", [name, node], self._cannot(cause), self._then(remedy))
         if facts.command_to_disable:
             text = f"{node} also starts {name} at boot, so it may run twice"
             remedy = self._then(f"run on {node}: {facts.command_to_disable}")
@@ -134,6 +138,10 @@ class Comparison:
             return
         if outcome.fate in ("skipped", "postponed"):
             yield outcome.reason if outcome.fate == "skipped" else f"validate-all was left out: {outcome.reason}"
+        elif outcome.lacks_secret:
+            text = self._cannot(outcome.reason.replace("this node", self._node))
+            remedy = self._then(f"run on {self.reference or 'a node that has the secret'}: cibsecret sync")
+            yield warning("validation-failed", [self._name, self._node], text, remedy)
         elif outcome.fate != "unusable" and (excuse := self._excuse_for_validation(outcome, controls)):
             yield f"validate-all fails, which is no finding, because {excuse}: {outcome.reason}"
         else:

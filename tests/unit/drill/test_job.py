@@ -29,6 +29,7 @@ AGENT = """#!/bin/sh
     </parameter></parameters></resource-agent>'
 touch $HA_ROOT/written
 ls $HA_ROOT/run/heartbeat/cib.sock && exit 0
+echo "Jan 01 ERROR: $OCF_RESKEY_password has expired" >&2
 echo "ocf-exit-reason:cannot log in with $OCF_RESKEY_password" >&2; exit 6
 """
 
@@ -93,6 +94,27 @@ def test_what_a_unit_needs():
     assert not unit_from("\n".join([*lines, "RootDirectory=/jail"])).needs
 
 
+@pytest.mark.parametrize(("lines", "needed"), [
+    (["WorkingDirectory=/srv/a"], ["/srv/a"]), (["WorkingDirectory=!/srv/a"], []), (["WorkingDirectory=~"], []),
+    (["WorkingDirectory=/var/lib/a", "StateDirectory=a"], []),
+])  # fmt: skip
+def test_the_working_directory_of_a_unit(lines, needed):
+    assert list(unit_from("\n".join(lines)).needs.values()) == needed
+
+
+@pytest.mark.parametrize(("lines", "unknown"), [
+    (["User=root", "Group=54321", "SupplementaryGroups="], ()), (["User=absent", "DynamicUser=yes"], ()),
+    (["User=absent", "SupplementaryGroups=root gone"], ("the user absent", "the group gone")),
+])  # fmt: skip
+def test_the_accounts_of_a_unit(lines, unknown):
+    assert unit_from("\n".join(lines)).unknown_accounts() == unknown
+
+
+def test_a_missing_secret(root):
+    subject = Subject(APP, {"password": "lrm://"}, validation_timeout_ms=60_000)
+    assert examined(root, subject).facts["app"].validation.lacks_secret
+
+
 def test_validate_all_is_isolated_or_left_out(root):
     subject = Subject(APP, {"password": "hunter2"}, validation_timeout_ms=60_000)
     outcome = examined(root, subject).facts["app"].validation
@@ -104,6 +126,7 @@ def test_validate_all_is_isolated_or_left_out(root):
     else:
         assert (outcome.fate, outcome.code, outcome.refused_writes) == ("failed", 6, 1)
         assert "cannot log in" in outcome.reason and "hunter2" not in outcome.reason
+        assert outcome.reason.endswith(" has expired")
     assert examined(root, subject, budget_ms=0).facts["app"].validation.fate == "postponed"
 
 

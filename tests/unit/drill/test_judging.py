@@ -62,6 +62,13 @@ def test_the_program_of_a_unit(place, found):
     assert codes(judged([MOUNT], Facts(unit_places={"ExecStart 0": place}))) == found
 
 
+def test_a_missing_account_and_a_missing_secret():
+    lacking = Outcome("unusable", "the secret is not on this node", lacks_secret=True)
+    account, secret = judged([], Facts(unknown_accounts=("the user shop",), validation=lacking)).problems
+    assert account.id == "unit-unusable:app,n2" and "n2 lacks the user shop" in account.text
+    assert secret.text.endswith("is not on n2") and secret.remedy.startswith("run on n1: cibsecret sync")
+
+
 def test_the_installation_has_the_ids_of_the_configuration_check():
     result = judged([], Facts(missing="gone", unit_state="masked", command_to_disable="systemctl disable a"))
     assert [x.id for x in result.problems] == [
