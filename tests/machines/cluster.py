@@ -34,6 +34,7 @@ JOINED_FILES = {
     "corosync": ("/etc/ha.d/ha.cf", COROSYNC_CONF, "/etc/corosync/authkey"),
 }
 """What `ha cluster join` fetches."""
+CABLE_NET = "198.51.100"
 SYSTEMCTL = "SYSTEMCTL_SKIP_SYSV=1 systemctl"
 """Enables or disables a unit without its init script, for which systemd would load all units twice more."""
 
@@ -46,6 +47,7 @@ class Cluster:
         """The machines that are nodes of the cluster."""
         self.to_be_fenced: list[str] = []
         """The fences that the test has given a cause for, in order."""
+        self._addresses = {machine.name: [machine.address] for machine in machines}
         self._began = now()
 
     def __getitem__(self, name: str) -> Machine:
@@ -66,9 +68,18 @@ class Cluster:
                 pool.map(lambda name: self.run(name, command, timeout_s), self.nodes if names is None else names)
             )
 
+    def add_cable(self) -> None:
+        """Before `init`, give two nodes a second network: a cable between their eth1. It does not survive a reboot."""
+        first, second = (self[name] for name in self.nodes)
+        self.machines.switch_ip(f"link add eth1 netns {first.init} type veth peer name eth1 netns {second.init}")
+        for machine in (first, second):
+            address = f"{CABLE_NET}.{machine.number}"
+            machine.run(f"ip address add {address}/24 dev eth1 && ip link set eth1 up")
+            self._addresses[machine.name].append(address)
+
     def init(self, layer: str) -> None:
         """Write the cluster's settings and keys on the first node."""
-        nodes = " ".join(f"--node {name}={self[name].address}" for name in self.nodes)
+        nodes = " ".join(f"--node {name}={','.join(self._addresses[name])}" for name in self.nodes)
         self.run(self.nodes[0], f"ha cluster init lab {LAYER_OPTIONS[layer]} {nodes}")
         if layer == "corosync":
             self.run(self.nodes[0], f"sed -i '/^totem /a seqno_unchanged_const: {TOKEN_ROUNDS}' {COROSYNC_CONF}")

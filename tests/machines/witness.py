@@ -35,6 +35,8 @@ class Witness:
         self.machines = machines
         self.unfenceable: set[str] = set()
         """The nodes whose fencing the test has made fail."""
+        self.hanging: set[str] = set()
+        """The resources whose monitor the test has made time out."""
         self._explained: Counter[tuple[str, str]] = Counter()
         self._allowed_until_ms: dict[str, float] = {}
         """For each node, the Unix time until which stops were last allowed. logd may write such a stop later."""
@@ -73,7 +75,8 @@ class Witness:
         """Assert that no operation, fence or unit ran into its timeout, and that the journal has no other TROUBLE."""
         for machine in self.machines:
             for event in logged_events(machine):
-                assert not (isinstance(event, OperationFinished) and event.status == "timeout"), f"{machine}: {event}"
+                if isinstance(event, OperationFinished) and event.status == "timeout":
+                    assert event.operation == "monitor" and event.resource in self.hanging, f"{machine}: {event}"
                 assert not isinstance(event, FencingFailed) or event.node in self.unfenceable, f"{machine}: {event}"
             if machine.is_on:
                 machine.await_boot()

@@ -29,6 +29,7 @@ class PowerSwitch(socketserver.ThreadingTCPServer):
         self.outlets = {str(machine.number): machine for machine in machines}
         self.fenced: list[str] = []
         """The machines whose outlet was turned off, in order."""
+        self.password = PASSWORD
         self.has_power = True
         """Without power, the switch ends each connection at once. Its outlets stay as they are."""
         self._turned_off: set[str] = set()
@@ -61,7 +62,7 @@ class _Session(socketserver.StreamRequestHandler):
 
     def handle(self) -> None:
         with contextlib.suppress(ConnectionError):  # The agent hangs up without waiting, and its host may lose power.
-            if (self._ask("User Name : "), self._ask("Password  : ")) != ([USER], [PASSWORD]):
+            if (self._ask("User Name : "), self._ask("Password  : ")) != ([USER], [self.server.password]):
                 return
             output = "\r\nNetwork Management Card AOS v6.4.0"
             while command := self._ask(output + PROMPT):
