@@ -22,6 +22,7 @@ from tests.lab.machines import images, power_switch
 from tests.machines import services
 from tests.machines.cases import MAINLY_BUILT_IN
 from tests.machines.cluster import TIMEOUT_S, booted, deliver_package
+from tests.real.support.false_alarms import assert_no_false_alarm
 
 PAGE = REPOSITORY / "docs" / "tutorial.md"
 REPEATED = ("curl ", "ha status")
@@ -132,6 +133,7 @@ def test_from_the_package_to_a_failover(layer):
             if session != block.session:
                 outdated.append((block, session))
         assert [name for name in cluster.nodes if cluster[name].processes("nginx")] == ["n1"]
+        assert_no_false_alarm(cluster["n2"])
         if layer == "heartbeat":
             check_power_off_detection(cluster)
     assert [name == "n1" for name in served] == [True, False, True, False, True] and {*served} <= {"n1", "n2", "n3"}

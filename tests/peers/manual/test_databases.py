@@ -9,6 +9,7 @@ import pytest
 
 from tests.real.programs.replicated_databases import Faults, replicated
 from tests.real.support.database_servers import SERVERS, Server
+from tests.real.support.false_alarms import assert_no_false_alarm
 
 RELEASE_ONLY = "pgsql"
 """The gate fails this server over in test_postgresql_pair.py."""
@@ -27,6 +28,7 @@ def _case(name: str, server: Server) -> object:
 @pytest.mark.parametrize("server", [_case(name, server) for name, server in SERVERS.items()])
 def test_no_acknowledged_write_is_lost(server: Server, names: tuple[str, ...]) -> None:
     with replicated(server) as database:
+        assert_no_false_alarm(database.lab["n1"])
         faults = Faults(database)
         for fault in names:
             faults.strike(fault)

@@ -15,6 +15,7 @@ from lxml import etree
 from tests.lab.hosts import Process, now, wait_until
 from tests.real.programs.replicated_databases import Replicated
 from tests.real.support.database_servers import PAF, PostgreSQL
+from tests.real.support.false_alarms import assert_no_false_alarm
 from tests.real.support.lab_pair import LAYERS, TIMEOUT_S, Pair, running_pair
 from tests.real.support.waiting import wait_for
 
@@ -172,6 +173,7 @@ def test_pgsqlms_keeps_its_primary_until_the_replica_returns(fencing: str) -> No
 )
 def test_the_replica_is_promoted_only_after_the_primary_is_fenced(server: PostgreSQL, fencing: str) -> None:
     with running_database(server) as database:
+        assert_no_false_alarm(database.pair.lab[database.replica])
         database.lose(database.primary, fencing)
         database.assert_writes_block([], until=after(MONITOR_TIMEOUT_S))
         database.end_fencing(database.replica, fencing)

@@ -13,6 +13,7 @@ from tests.lab.hosts import wait_until
 from tests.lab.machines import images, machine
 from tests.machines.cluster import TIMEOUT_S, Cluster, booted
 from tests.machines.services import DEVICE
+from tests.real.support.false_alarms import assert_no_false_alarm
 from tests.real.support.recipes import Reader, section
 
 # The gate sets up PostgreSQL, Apache, vsftpd and corosync on lab hosts, which need no image with these servers.
@@ -78,6 +79,7 @@ def test_postgresql_keeps_a_row_through_a_switchover_and_a_crash() -> None:
     with with_servers("postgresql") as (cluster, reader):
         reader.follow(section(POSTGRESQL, "PostgreSQL 15", SWITCHOVER))
         assert holders(cluster, "192.0.2.200") == ["n1"]
+        assert_no_false_alarm(cluster["n1"])
         cluster.run("n1", "su - postgres -c \"psql -c 'CREATE TABLE numbers AS SELECT 41 AS number'\"")
         reader.follow(section(POSTGRESQL, SWITCHOVER, REPAIR))
         (second,) = holders(cluster, "192.0.2.200")
@@ -102,12 +104,14 @@ def test_a_write_on_n2_reaches_every_mariadb_server(page: str) -> None:
         cluster.run("n2", "mariadb -e 'CREATE DATABASE shop'")
         for node in cluster.nodes:
             await_output(cluster, node, "mariadb -BNe 'SHOW DATABASES'", "shop")
+        assert_no_false_alarm(cluster["n1"])
 
 
 def test_redis_keeps_a_key_through_a_switchover() -> None:
     with with_servers("redis-server") as (cluster, reader):
         reader.follow(section("redis.md", "Prepare the servers"))
         assert holders(cluster, "192.0.2.102") == ["n2"]
+        assert_no_false_alarm(cluster["n1"])
 
 
 def test_the_web_and_file_servers_move_and_stay() -> None:
@@ -115,6 +119,7 @@ def test_the_web_and_file_servers_move_and_stay() -> None:
         cluster.run("n1", "mkdir -m 755 /lab/files")
         reader.follow(section("web-and-files.md", "Prepare the servers"))
         assert holders(cluster, "192.0.2.120") == holders(cluster, "192.0.2.130") == ["n2"]
+        assert_no_false_alarm(cluster["n1"])
 
 
 def test_two_nodes_form_a_cluster_on_corosync() -> None:

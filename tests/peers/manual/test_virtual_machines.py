@@ -9,6 +9,7 @@ from __future__ import annotations
 import pytest
 
 from tests.real.programs.virtual_machines import MACHINES, PAGE, virtual_machines, why_not
+from tests.real.support.false_alarms import assert_no_false_alarm
 from tests.real.support.recipes import Reader, section
 
 # These need libvirt and QEMU. The gate has a guest without them in remote/test_guests.py.
@@ -26,6 +27,7 @@ def test_the_commands_of_the_page_move_the_guests_off_a_node() -> None:
     with virtual_machines() as faults:
         machines = faults.machines
         assert "n1" in map(machines.where, MACHINES)
+        assert_no_false_alarm(machines.lab["n1"])
         reader = Reader(["n1"], lambda _, command: machines.say(*command.split()), {})
         reader.follow(section(PAGE, "Move the guests off a node"))
         machines.at_rest()

@@ -6,6 +6,7 @@ from __future__ import annotations
 import pytest
 
 from tests.real.programs.web_and_files import web_and_files, why_not
+from tests.real.support.false_alarms import assert_no_false_alarm
 
 pytestmark = pytest.mark.skipif(bool(why_not()), reason=why_not())
 
@@ -18,6 +19,7 @@ pytestmark = pytest.mark.skipif(bool(why_not()), reason=why_not())
 )
 def test_two_nodes_recover_from_each_fault(names: tuple[str, ...]) -> None:
     with web_and_files() as faults:
+        assert_no_false_alarm(faults.lab["n1"])
         for fault in names:
             faults.strike(fault)
             assert faults.services.say("crm_mon", "--simple-status").startswith("CLUSTER OK: 2 nodes online"), fault

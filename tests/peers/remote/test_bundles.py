@@ -13,6 +13,7 @@ import pytest
 from tests.lab import remoted
 from tests.lab.hosts import HERE, now
 from tests.real.support import remote_lab
+from tests.real.support.false_alarms import assert_no_false_alarm
 
 IMAGE = "localhost/lab:latest"
 PROGRAMS = ("/bin/bash", "/bin/cat", "/bin/rm", "/bin/sleep", "/bin/true", "/usr/sbin/crm_attribute")
@@ -94,6 +95,7 @@ def test_a_bundle_runs_recovers_its_container_and_stops(cluster):
     cluster.load(WEB.format(address=f"{cluster.lab.net}.60"))
     assert wait_for(cluster, began, "start web") == ["start web box-0"]
     assert cluster.location("web") == "box-0"
+    assert_no_false_alarm(cluster.lab["n1"])
 
     host, began = cluster.lab[containers(cluster)["box-podman-0"]], now()
     host.run("podman kill box-podman-0")
@@ -116,6 +118,7 @@ def test_a_promotable_bundle_on_the_host_s_network_keeps_its_scores_on_the_hosts
     first = promoted(wait_for(cluster, began, "start db-promoted"))
     for host in cluster.lab:
         assert host.run(f"crm_attribute --node {host.name} -l reboot --name master-db -G -q").stdout == "10\n"
+    assert_no_false_alarm(cluster.lab["n1"])
 
     began = now()
     cluster.run(["crm_standby", "--node", first, "--update", "on"])

@@ -9,6 +9,7 @@ import pytest
 from tests.bench.lab_stack import COMMANDS
 from tests.lab import remoted
 from tests.real.support import remote_lab
+from tests.real.support.false_alarms import assert_no_false_alarm
 
 
 @pytest.fixture
@@ -46,6 +47,7 @@ def test_a_remote_node_from_its_first_key_to_its_deletion(cluster):
     ha(cluster, "resource create app Dummy")
     ha(cluster, "constraint location app r1 --score 500")
     assert r1_in_status(cluster)["resources"] == ["app"]
+    assert_no_false_alarm(cluster.lab["n1"])
     other = "n2" if r1_in_status(cluster)["connection_host"] == "n1" else "n1"
     assert "app" not in ha(cluster, f"resource move r1 {other}")
     assert r1_in_status(cluster)["connection_host"] == other
