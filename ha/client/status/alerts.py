@@ -31,7 +31,8 @@ def delivery_findings(cluster: Cluster, observed: Observations) -> Iterator[Find
         yield UNCHECKED
     for section in cluster.document.root.iterfind("configuration/alerts"):
         agents = read_alerts(section, cluster.now)
-        yield from _mistakes(cluster, {each.alert for each in agents})
+        if not observed.is_cib_partial:  # a recipient may only be hidden
+            yield from _mistakes(cluster, {each.alert for each in agents})
         for agent in agents:
             if failures := _failures(agent, cluster, observed):
                 yield _warning(agent, max(failures, key=lambda each: each.at_ms))

@@ -72,3 +72,8 @@ def test_an_alert_that_no_message_could_use_is_reported_before_the_first_one_is_
     assert found.id == "alert-undeliverable:pager" and reason in found.text and "hushhush" not in found.text
     disabled = '<meta_attributes id="m"><nvpair id="e" name="enabled" value="false"/></meta_attributes></alert>'
     assert findings({}, broken.replace(b'</alert>\n<alert id="off"', f'{disabled}<alert id="off"'.encode())) == []
+
+
+def test_a_recipient_that_acls_may_hide_is_not_missing():
+    shown = view_of(CIB.replace(f'<recipient id="pager-1" value="{HOOK}"/>'.encode(), b""), 0)
+    assert list(delivery_findings(shown, Observations(node="n1", is_cib_partial=True))) == []
