@@ -16,7 +16,6 @@ from tests.machines.cluster import Cluster, booted, image_for
 
 ACTIVE, STANDBY = "n1", "n2"
 CONFIGURATION = f"""
-options: {{resource-drill-interval: 1h}}
 defaults:
   resource: {{resource-stickiness: 100}}
 fencing:

@@ -38,7 +38,7 @@ class Fault(NamedTuple):
 
 class Round(NamedTuple):
     faults: list[Fault]
-    test_now: str = ""
+    test_now: str = "true"
     """Runs the checks on the standby that the cluster would repeat only after a minute or an hour."""
     is_error: bool = False
     stops_on: tuple[str, ...] = ()
@@ -155,7 +155,7 @@ def repair(cluster: Cluster, fault: Fault, remedy: str) -> None:
 def play(cluster: Cluster, case: Round) -> None:
     for fault in case.faults:
         take(cluster, fault.node, fault.plant)
-    cluster.run(STANDBY, f"{case.test_now}\ntrue")
+    cluster.run(STANDBY, f"{case.test_now} || true")
     problems = await_problems(cluster, ACTIVE, case.faults, is_error=case.is_error)
     if on_active := [each for each in case.faults if each.node == ACTIVE]:
         problems |= await_problems(cluster, STANDBY, on_active, is_error=None)
