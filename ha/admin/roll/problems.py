@@ -21,6 +21,9 @@ from ha.client.status.model import Status
 from ha.pe.model.cluster import Cluster
 from ha.pe.view import disabled
 
+LINKS_AND_VOTES = ("link-down", "no-device-vote", "tie-breaker", "votes-differ", "arbiter-differs")
+"""If a node returns with one of these warnings, the reboot of the next can cost quorum."""
+
 
 def with_problems(progress: NodeProgress, problems: Sequence[Problem], nodes: Collection[str]) -> NodeProgress:
     """Return the progress in which these problems are not new."""
@@ -51,10 +54,10 @@ def _marks(problem: Problem, nodes: Collection[str]) -> set[str]:
 def of_status(status: Status) -> Iterator[Problem]:
     """Yield the problems that can stop a roll. A change of the number of running instances is a new problem.
 
-    Warnings about readiness come and go with the roll's own steps, and it rehearses each node's absence itself.
+    Most warnings about readiness come and go with the roll's own steps, and it rehearses each node's absence itself.
     """
     for each in status.problems:
-        if each.code != "roll-unfinished" and each.check != "readiness":
+        if each.code != "roll-unfinished" and (each.check != "readiness" or each.code in LINKS_AND_VOTES):
             yield each  # as the rolled node reports it too
         if extent := status.extent_of(each):
             yield replace(each, subjects=(*each.subjects, extent))

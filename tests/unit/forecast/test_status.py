@@ -169,6 +169,6 @@ def test_a_commands_own_standby_is_left_to_it(idle, name, value, remedy):
     assert len(remedies) == 2 and all(each.endswith(remedy) for each in remedies)
 
 
-def test_readiness_never_stops_a_roll(idle):
+def test_a_warning_of_the_forecast_does_not_stop_a_roll(idle):
     status = unfit(idle).status()
     assert warned(status) and not warned(replace(status, problems=tuple(of_status(status))))

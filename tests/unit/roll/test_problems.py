@@ -4,10 +4,11 @@
 import msgspec
 import pytest
 
-from ha.admin.roll.problems import new_problems, with_problems
+from ha.admin.roll.problems import new_problems, of_status, with_problems
 from ha.admin.roll.release_0_3_0 import sentence_marks
 from ha.client.problems import Problem, problem
 from ha.client.source.roll_record import NodeProgress, Record, newest_record
+from ha.client.status.model import Status
 
 NODES = ["db-1", "db-2"]
 FAILED = "start of web failed on db-1, db-2: error"
@@ -83,3 +84,12 @@ def test_release_0_3_0_finds_its_own_marks_in_a_record():
     stored = msgspec.json.decode(Record("j", current=knowing(with_code(FAILED, *NODES))).to_text())
     assert stored["turn"]["known"] == msgspec.json.decode(OF_0_3_0)["turn"]["known"]
     assert set(stored["turn"]["known"]) == sentence_marks(FAILED, NODES)
+
+
+@pytest.mark.parametrize(
+    ("code", "stops"), [("link-down", True), ("no-device-vote", True), ("failover-suspended", False)]
+)
+def test_a_node_that_returns_without_a_link_or_a_vote_stops_the_roll(code, stops):
+    found = msgspec.structs.replace(problem("warning", code, ["db-1"], "new"), check="readiness")
+    status = Status("c", True, "db-2", (), (), (found,))
+    assert new_problems(NodeProgress("db-1"), of_status(status), NODES) == ["new"] * stops
