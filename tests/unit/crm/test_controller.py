@@ -15,6 +15,7 @@ from ha.crm.core.member.context import MAX_RETRY_MS, Context, Settings
 from ha.crm.core.member.fsm import MAY_BECOME, Fsm
 from ha.crm.core.member.role import Standing
 from ha.crm.model import FEATURE_SET
+from ha.crm.model.configuration import Configuration
 from ha.heartbeat.msg import Deliver, GetNodes, ModuleStatus, Nodes
 from ha.lrm.msg import AgentChanged, GetMetadata, History, Metadata, OperationResult, Resource, RunOperation
 from ha.machine import (
@@ -348,9 +349,8 @@ def test_a_failure_is_not_dated_by_an_earlier_membership_doubt() -> None:
     view(machine, "n1")
     web = Resource(id="web", agent_class="ocf", agent_type="Dummy", provider="heartbeat")
     machine.member.context.begin(60_000)
-    machine.member.timeline.on_failure(
-        "n1", OperationResult(resource=web, operation="monitor", interval_ms=10, call_id=1, rc=7, status="done")
-    )
+    failed = OperationResult(resource=web, operation="monitor", interval_ms=10, call_id=1, rc=7, status="done")
+    machine.member.timeline.on_failure("n1", failed, Configuration())
     assert machine.member.timeline.phases[-1].at_ms == machine.member.context.unix_ms()
 
 
