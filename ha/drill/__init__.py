@@ -4,13 +4,13 @@
 lrmd runs `python -m ha.drill` as root under a runner, and kills it when a resource starts or stops on the node. It is a
 process of its own because it reads files that may be on a dead mount, and must be killable at any moment.
 
-    model      the plan that it reads, and the report that it writes
-    job        the order of its work, and its budget
-    units      what systemd knows of the resources' units
-    places     the files, devices and programs that parameters name
-    trees      the digests of the files that must be equal on all nodes
-    patience   a timeout for reading a file system
-    programs   calls validate-all and the preflight command
-    sandbox    the namespaces in which those run
-    leftovers  kills the processes that those leave behind
+    model         the plan that it reads, and the report that it writes
+    job           the order of its work, and its budget
+    units         what systemd knows of the resources' units
+    places        the files, devices and programs that parameters name
+    trees         the digests of the files that must be equal on all nodes
+    file_systems  a timeout for reading a file system
+    programs      calls validate-all and the preflight command
+    sandbox       the namespaces in which those run
+    leftovers     kills the processes that those leave behind
 """

@@ -15,8 +15,8 @@ from ha.config.agent_cache import CachedAgentFiles
 from ha.config.agent_files import METADATA_TIMEOUT_S
 from ha.config.agent_metadata import Agent, AgentError, Metadata, read_metadata
 from ha.drill import trees
+from ha.drill.file_systems import FileSystems
 from ha.drill.model import Control, Facts, Outcome, Plan, Report, Subject, Tree
-from ha.drill.patience import FileSystems
 from ha.drill.places import Places, named_paths
 from ha.drill.programs import Programs
 from ha.drill.sandbox import Isolation

@@ -14,8 +14,8 @@ from collections.abc import Collection, Iterator, Mapping
 
 from msgspec.structs import replace
 
+from ha.drill.file_systems import FileSystems, Silent, printable
 from ha.drill.model import PROGRAM_NAME, Place, is_below
-from ha.drill.patience import FileSystems, Silent, printable
 from ha.masking import STORED, mask
 
 MAX_PATHS_IN_VALUE = 16

@@ -27,8 +27,8 @@ from typing import NoReturn
 
 import msgspec
 
+from ha.drill.file_systems import mount_points
 from ha.drill.model import is_below
-from ha.drill.patience import mount_points
 from ha.drill.places import real_mount
 from ha.root import Root
 from ha.runner.model import End, Job

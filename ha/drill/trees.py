@@ -14,8 +14,8 @@ import os
 import stat
 from collections.abc import Iterator
 
+from ha.drill.file_systems import FileSystems, Silent, printable
 from ha.drill.model import Tree, is_below
-from ha.drill.patience import FileSystems, Silent, printable
 from ha.drill.places import real_mount
 from ha.heartbeat.io.config import load_authkeys
 from ha.root import Root, layer_in_use

@@ -143,14 +143,14 @@ class Comparison:
             remedy = self._then(f"run on {self.reference or 'a node that has the secret'}: cibsecret sync")
             yield warning("validation-failed", [self._name, self._node], text, remedy)
         elif outcome.fate != "unusable" and (excuse := self._excuse_for_validation(outcome, controls)):
-            yield f"validate-all fails, which is no finding, because {excuse}: {outcome.reason}"
+            yield f"validate-all fails, which does not count, because {excuse}: {outcome.reason}"
         else:
             text = self._cannot(f"its agent's validate-all fails there: {outcome.reason}")
             remedy = self._then(f"correct that on {self._node}")
             yield warning("validation-failed", [self._name, self._node], text, remedy)
 
     def _excuse_for_validation(self, outcome: Outcome, controls: Sequence[Outcome]) -> str:
-        """Return why a failure of validate-all is no finding, or "" if it is one."""
+        """Return why a failure of validate-all does not count, or "" if it does."""
         if self.reference is None:  # the other nodes lack the running resource too
             others = (self._facts[node].validation for node in self._models)
             controls = [each for each in others if each is not None and each.fate == "passed"]
@@ -181,14 +181,14 @@ class Comparison:
         if outcome is None or outcome.fate in ("passed", "postponed"):
             return
         if outcome.fate != "unusable" and (excuse := self._excuse_for_preflight(outcome, controls)):
-            yield f"the preflight {command} fails, which is no finding, because {excuse}: {outcome.reason}"
+            yield f"the preflight {command} fails, which does not count, because {excuse}: {outcome.reason}"
         else:
             text = f"the preflight {command} of {self._name} fails on {self._node}: {outcome.reason}"
             remedy = "install it with owner root and mode 755" if outcome.fate == "unusable" else "correct that"
             yield warning("preflight-failed", [self._name, self._node], text, self._then(f"{remedy} on {self._node}"))
 
     def _excuse_for_preflight(self, outcome: Outcome, controls: Sequence[Outcome]) -> str:
-        """Return why a failure of the preflight command is no finding, or "" if it is one."""
+        """Return why a failure of the preflight command does not count, or "" if it does."""
         if self._site.is_running or not self._supplies.has_any:
             return ""
         end = outcome.fate, outcome.code, outcome.signature

@@ -26,7 +26,7 @@ function startButton(label, kind, test) {
   return may("operator") && store.status?.mode !== "haresources" && button(label, () => run(test), { kind, "data-key": label });
 }
 
-/** While fencing is disabled, a device that fails its test is no finding. */
+/** While fencing is disabled, a device that fails its test does not count. */
 function fencingView({ findings, drills }) {
   const failed = drills.flatMap(({ device, node, checks }) => checks.filter(({ ok }) => !ok)
     .map((check) => ({ what: `${check.action} of ${device} from ${node}: ${check.reason}`, remedy: check.remedy })));

@@ -12,9 +12,9 @@ import pytest
 
 from ha.cib.language.preflight import Preflight
 from ha.drill import trees
+from ha.drill.file_systems import FileSystems, Silent
 from ha.drill.job import Examination
 from ha.drill.model import Plan, Subject
-from ha.drill.patience import FileSystems, Silent
 from ha.drill.places import named_paths
 from ha.drill.sandbox import Isolation, SandboxError, call_isolated
 from ha.drill.units import unit_from
