@@ -31,6 +31,7 @@ from ha.sim.configuration import to_xml
 from ha.sim.constraints import constraints_of
 from ha.sim.disaster import lose_most, take_back
 from ha.sim.faults import FAULT_PAUSE_US, FaultContext, restore_link_quality
+from ha.sim.forking import in_fork
 from ha.sim.guarantees import AgreedViews, NoRestarts, OneQuorum
 from ha.sim.monitoring import Monitor, agent_monitors, await_monitors
 from ha.sim.plan import REPLICA, Plan, plan
@@ -455,7 +456,9 @@ class Swarm:
             return
         self.verdicts.expect_health(self.counted())
         if self.survival is not None:
-            self.survival.check(self.verdicts.status_on(self.world.nodes[self.counted()[0]], with_losses=True))
+            node = self.world.nodes[self.counted()[0]]
+            # In a copy, because the requests to the cores would change the run's fingerprint.
+            self.survival.check(in_fork(lambda: self.verdicts.status_on(node, with_losses=True)))
 
     def _monitors(self, cib: etree._Element) -> list[Monitor]:
         return agent_monitors(cib, self.world.nodes.values())
