@@ -2,7 +2,7 @@
 """A fake of `ha.lrm.io` and its runners. Agents outlive lrmd, and their results wait for the restarted lrmd.
 
 Not simulated: the output of agents, watching the processes of resources, detailed metadata, and missing agents.
-The check of a resource always passes.
+The check of a resource always passes, and a drill has no result.
 """
 
 from __future__ import annotations
@@ -33,7 +33,9 @@ from ha.lrm.model.execution import (
     RunAgent,
     RunAlertAgent,
     RunCheck,
+    RunDrillJob,
 )
+from ha.lrm.msg import DrillEnded
 from ha.runner.model import Adopted, AdoptedJob
 from ha.sim.adapters.cib import segments
 from ha.sim.agenda import MS
@@ -126,6 +128,8 @@ def serve(world: World, process: Process, operation: str, request: object) -> No
             )
         case RunCheck():
             process.finish(operation, CheckResult())
+        case RunDrillJob():
+            process.finish(operation, DrillEnded(drill=request.request.drill, failure="simulated nodes have no files"))
         case RunAlertAgent():
             _alert(process, operation, request)
         case _:
@@ -215,7 +219,7 @@ def _keep(found: Spool, request: KeepRecord) -> None:
 
 REQUESTS: tuple[type, ...] = (
     RunAgent, AwaitAgent, KillAgent, DropJob, KeepRecord, AdoptAgents, ReadMetadata, FindAgents, RunAlertAgent,
-    FindProcess, GatherEvidence, ReadStopOrder, RunCheck,
+    FindProcess, GatherEvidence, ReadStopOrder, RunCheck, RunDrillJob,
 )  # fmt: skip
 
 SERVICES: dict[type, Service] = dict.fromkeys(REQUESTS, serve)
