@@ -18,7 +18,8 @@ def never_joined(
 ) -> Iterator[Problem]:
     """Yield a warning for each node that a member's cluster layer knows, and the CIB does not.
 
-    `voters` are the nodes of the members' node lists. A line in ha.cf does not add a node to a list that has changed.
+    `voters` are the nodes of the members' node lists. Any other, such as a deleted node that a ha.cf still names, has
+    no vote to miss. `ha config check` reports such a line.
     """
     sightings: dict[str, dict[str, NodeLine]] = {}
     for member, reception in sorted(receptions.items()):
@@ -26,12 +27,9 @@ def never_joined(
             if line.node not in joined:
                 sightings.setdefault(line.node, {})[member] = line
     for name, lines in sorted(sightings.items()):
-        if any(line.is_new for line in lines.values()):
+        if any(line.is_new for line in lines.values()) or (voters and name not in voters):
             continue
-        if voters and name not in voters:
-            text = f"{name} is in ha.cf on {listed(lines)}, but is not in the cluster's node list"
-            remedy = f"remove it from that file and restart the node; or: ha node add {name}"
-        elif any(line.state in ALIVE for line in lines.values()):
+        if any(line.state in ALIVE for line in lines.values()):
             text, remedy = f"{name} is running, but has not joined the cluster", f"to see why, run on {name}: ha status"
         else:
             text = f"{name} is configured and has never joined, so its vote is missing"

@@ -218,13 +218,16 @@ def test_a_member_of_the_last_release_is_not_checked_but_its_links_are():
     [
         (line("n4", {}, "dead"), {"n4": 1}, "n4 is configured and has never joined"),
         (line("n4"), {"n4": 1}, "n4 is running, but has not joined"),
-        (line("n4", {}, "dead"), {}, "n4 is in ha.cf on n1, n2, n3, but is not in the cluster's node list"),
     ],
 )
 def test_a_node_that_the_cib_lacks_is_a_warning(sighting, votes, start):
     problem = only_warning(on_all(*(seeing(node, sighting, votes=VOTING.votes | votes) for node in NODES)))
     assert problem.id == "node-never-joined:n4"
     assert problem.text.startswith(start)
+
+
+def test_a_deleted_node_that_ha_cf_still_names_gives_no_warning():
+    assert not on_all(*(seeing(node, line("n4", {}, "dead")) for node in NODES)).problems
 
 
 def test_a_node_that_is_about_to_join_is_no_warning():
