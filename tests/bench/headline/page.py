@@ -37,6 +37,7 @@ OTHER_BENCHMARKS = {
     "Memory and wake-ups by process; the start of an agent or a worker": (
         "footprint", "agent_start", "restart_latency",
     ),
+    "Processor time of an idle node with its background checks, and of `ha status`": ("idle_cost",),
     "Messages between nodes; reads and writes of the CIB": ("heartbeat_messages", "cib_reads", "cib_writes"),
     "Growth with the size of the input": ("scheduler", "growth", "conversion"),
     "Commands, the console and rehearsals": ("tool_start", "yaml_form", "web", "rehearsal"),
