@@ -83,8 +83,10 @@ def check_status(c, node, release, earlier):
     """The status passes its check, and names the nodes that still run the earlier release."""
     status = json.loads(c.run(node, "ha", "status", "--check", "--output-as", "json").stdout)
     assert [each["name"] for each in status["nodes"] if each["release"] == release] == earlier
-    is_unchecked = any(f"on {', '.join(earlier)} cannot be checked" in text for text in status["unchecked"])
-    assert is_unchecked is (bool(earlier) and release in WITHOUT_NODE_REPORTS)
+    unchecked = [text for text in status["unchecked"] if f"on {', '.join(earlier)} cannot be checked" in text]
+    assert bool(unchecked) is bool(earlier)
+    assert any("workers" in text for text in unchecked) is (bool(earlier) and release in WITHOUT_NODE_REPORTS)
+    assert not [each for each in status["problems"] if each.get("check") == "readiness"]
 
 
 def set_managed(c, names, value):
