@@ -101,7 +101,8 @@ def test_a_viewer_from_a_link_sees_users_text_as_text_and_no_actions(console, pa
     expect(node(page, "n1").get_by_role("list", name="Members of web").get_by_role("link")).to_have_text(
         ["vip", "site"]
     )
-    expect(page.get_by_text("promoted", exact=True)).to_have_count(1)
+    cards = node(page, "n1").or_(node(page, "n2")).or_(node(page, "n3"))
+    expect(cards.get_by_text("promoted", exact=True)).to_have_count(1)
     expect(link(page.get_by_role("region", name="Not running"), "backup")).to_be_visible()
     expect(node(page, "n1").locator("script, b")).to_have_count(0)
     expect(page.get_by_role("main").get_by_role("button")).to_have_count(0)
