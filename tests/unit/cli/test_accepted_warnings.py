@@ -29,13 +29,13 @@ def failed_on(node):
 
 
 @pytest.fixture
-def file(tmp_path, monkeypatch):
-    path = tmp_path / "cib.xml"
+def file(short_path, monkeypatch):
+    path = short_path / "cib.xml"
     path.write_bytes(
         cib().replace(b'<cluster_property_set id="o"', b'<cluster_property_set id="cib-bootstrap-options"')
     )
     monkeypatch.setenv("CIB_file", str(path))
-    monkeypatch.setenv("HA_ROOT", str(tmp_path))
+    monkeypatch.setenv("HA_ROOT", str(short_path))
     return path
 
 
