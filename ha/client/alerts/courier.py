@@ -19,7 +19,7 @@ MAX_PAUSE_MS = 1_800_000
 
 
 class Courier:
-    """`settings` and `address` are as in `alert_deliveries`. All methods raise NotConnected and SourceError."""
+    """`settings` and `address` are as in `alert_deliveries`. All methods raise ClientError."""
 
     def __init__(
         self, root: Root, send: Callable[[Notice], None], settings: str, address: str, clock: Clock = time

@@ -115,18 +115,16 @@ class Review:
         return incidents_in(line for log in logs for line in log.lines if line.at_ms >= since_ms)
 
     def _load(self, suffix: str, record_type: type[R], empty: Callable[[], R]) -> R:
-        with Connection.open(self._root, "attrd", program=PROGRAM) as attrd:
-            found = attributes.query(attrd, HISTORY_NODE, self._attribute + suffix, ATTRD_TIMEOUT_MS)
-        try:
-            return shared_records.decode(found[0].value, record_type) if found else empty()
-        except shared_records.DamagedRecord as error:
-            self._log("warning", f"the record of earlier messages is damaged, so some may be repeated: {error}")
+        name = self._attribute + suffix
+        for record in shared_records.load_all(self._root, HISTORY_NODE, name, record_type, ATTRD_TIMEOUT_MS).values():
+            if record is not None:
+                return record
+            self._log("warning", "the record of earlier messages is damaged, so some may be repeated")
             self._store(suffix, empty())
-            return empty()
+        return empty()
 
     def _store(self, suffix: str, record: object) -> None:
-        with Connection.open(self._root, "attrd", program=PROGRAM) as attrd:
-            shared_records.store(attrd, HISTORY_NODE, self._attribute + suffix, record, ATTRD_TIMEOUT_MS)
+        shared_records.store(self._root, HISTORY_NODE, self._attribute + suffix, record, ATTRD_TIMEOUT_MS)
 
     def _await_members(self, suffix: str) -> None:
         """Wait briefly until all members have a record, so that the next DC can end what this one reports."""

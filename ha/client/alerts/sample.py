@@ -16,7 +16,6 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.source import alert_deliveries
 from ha.crm.model.alerts import AlertAgent, AlertEvent, call_of, node_event, read_alerts
-from ha.ipc.client import NotConnected
 from ha.lrm.core.alerts import agent_request, failure_of
 from ha.lrm.io.alerts import alert_job, output_secrets
 from ha.lrm.io.results import agent_result
@@ -80,6 +79,6 @@ def _run(root: Root, agent: AlertAgent, event: AlertEvent, run_job: Callable[[Jo
         address = alert_deliveries.address_digest(job.environment)
     if changes.is_live():
         delivery = alert_deliveries.Delivery(node, time.time_ns() // 1_000_000, error, address=address)
-        with ClientError.wrapping(NotConnected, Exit.NOT_CONNECTED, "cannot record the outcome of the sample: "):
+        with ClientError.wrapping(ClientError, Exit.NOT_CONNECTED, "cannot record the outcome of the sample: "):
             alert_deliveries.store(root, request.settings, delivery, ATTRD_TIMEOUT_MS)
     return error

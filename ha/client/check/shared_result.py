@@ -19,9 +19,7 @@ from ha.cib.model.version import version_of
 from ha.client.check.boot import Boot, read_boot
 from ha.client.check.fence_traps import PROGRAMS
 from ha.client.problems import Problem
-from ha.client.source import attributes, shared_records
-from ha.client.source.optional import ANSWER_TIMEOUT_MS
-from ha.client.source.workers import connected
+from ha.client.source import shared_records
 from ha.masking import mask
 from ha.pe.model.cluster import Cluster
 from ha.pe.possible_nodes import possible_nodes
@@ -61,15 +59,14 @@ class NodeCheck(Struct, frozen=True, kw_only=True):
 
 
 def load(root: Root) -> dict[str, NodeCheck]:
-    """Return the records by node. Raises ClientError."""
-    with connected(root, "attrd", timeout_ms=ANSWER_TIMEOUT_MS) as attrd:
-        return {each.node: _decoded(each.value) for each in attributes.query(attrd, "", NODE_CHECK, ANSWER_TIMEOUT_MS)}
+    """Return the records by node. A damaged one counts as expired. Raises ClientError."""
+    found = shared_records.load_all(root, "", NODE_CHECK, NodeCheck)
+    return {node: record or NodeCheck() for (node, _), record in found.items()}
 
 
 def store(root: Root, record: NodeCheck) -> None:
     """Replace this node's record. Raises ClientError."""
-    with connected(root, "attrd", timeout_ms=ANSWER_TIMEOUT_MS) as attrd:
-        shared_records.store(attrd, root.node_name(), NODE_CHECK, record, ANSWER_TIMEOUT_MS)
+    shared_records.store(root, root.node_name(), NODE_CHECK, record)
 
 
 def share(root: Root, files: str, cluster: Cluster, findings: Iterable[Problem]) -> NodeCheck:
@@ -131,10 +128,3 @@ def _is_managed(cluster: Cluster, name: str) -> bool:
 
 def _short(text: str) -> str:
     return mask(text)[:MAX_TEXT_CHARACTERS]
-
-
-def _decoded(value: str) -> NodeCheck:
-    try:
-        return shared_records.decode(value, NodeCheck)
-    except shared_records.DamagedRecord:
-        return NodeCheck()  # it has expired, so the status reports it and the next check replaces it

@@ -7,12 +7,9 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ha.attrd.model import VALUE_LIMIT
-from ha.attrd.msg import Attributes, QueryAttributes
 from ha.client.forecast.record import NodeLoss
 from ha.client.problems import Problem
 from ha.client.source import shared_records
-from ha.client.source.optional import ANSWER_TIMEOUT_MS, try_ask
-from ha.ipc.client import Connection
 from ha.root import Root
 
 NODE, ATTRIBUTE = "#forecast", "#losses"
@@ -39,20 +36,13 @@ class Forecast(Struct, frozen=True, kw_only=True):
 
 
 def load(root: Root) -> Forecast | None:
-    """Return the stored forecast. None if there is none that this release can read, or attrd does not answer."""
-    answer = try_ask(root, "attrd", QueryAttributes(request_id="forecast", node=NODE, name=ATTRIBUTE), Attributes)
-    if answer is None or not answer.attributes:
-        return None
-    try:
-        return shared_records.decode(answer.attributes[0].value, Forecast)
-    except shared_records.DamagedRecord:
-        return None  # the status reports that the rehearsal is pending, and the DC replaces the record
+    """Return the stored forecast, or None if there is none. The DC replaces a damaged one. Raises ClientError."""
+    return shared_records.load(root, NODE, ATTRIBUTE, Forecast)
 
 
 def store(root: Root, forecast: Forecast) -> None:
-    """Raises NotConnected, and SourceError if attrd refuses it."""
-    with Connection.open(root, "attrd", program="ha") as attrd:
-        shared_records.store(attrd, NODE, ATTRIBUTE, shortened(forecast), ANSWER_TIMEOUT_MS)
+    """Store as much of the forecast as fits into an attribute. Raises ClientError."""
+    shared_records.store(root, NODE, ATTRIBUTE, shortened(forecast))
 
 
 def shortened(forecast: Forecast, limit: int = VALUE_LIMIT) -> Forecast:

@@ -11,13 +11,11 @@ from collections.abc import Mapping
 
 from msgspec import Struct
 
-from ha.client.source import attributes, shared_records
+from ha.client.source import shared_records
 from ha.config.alert_parameters import ROUTING_KEY
-from ha.ipc.client import Connection
 from ha.root import Root
 
 NODE = "#deliveries"
-PROGRAM = "alerts"
 
 
 class Delivery(Struct, frozen=True, omit_defaults=True):
@@ -39,19 +37,12 @@ def address_digest(environment: Mapping[str, str]) -> str:
 
 
 def load(root: Root, timeout_ms: int) -> dict[str, Delivery]:
-    """Return the records by their names. A damaged one counts as a failure. Raises NotConnected, SourceError."""
-    with Connection.open(root, "attrd", program=PROGRAM, timeout_ms=timeout_ms) as attrd:
-        return {each.name: _decoded(each.value) for each in attributes.query(attrd, NODE, "", timeout_ms)}
+    """Return the records by their names. A damaged one counts as a failure. Raises ClientError."""
+    found = shared_records.load_all(root, NODE, "", Delivery, timeout_ms)
+    damaged = Delivery("a node", 0, "the record of the last delivery is damaged")
+    return {name: record or damaged for (_, name), record in found.items()}
 
 
 def store(root: Root, settings: str, delivery: Delivery, timeout_ms: int) -> None:
-    """Raises NotConnected, SourceError."""
-    with Connection.open(root, "attrd", program=PROGRAM) as attrd:
-        shared_records.store(attrd, NODE, settings, delivery, timeout_ms)
-
-
-def _decoded(value: str) -> Delivery:
-    try:
-        return shared_records.decode(value, Delivery)
-    except shared_records.DamagedRecord:
-        return Delivery("a node", 0, "the record of the last delivery is damaged")
+    """Replace the record of an alert's recipient. Raises ClientError."""
+    shared_records.store(root, NODE, settings, delivery, timeout_ms)

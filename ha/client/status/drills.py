@@ -17,10 +17,9 @@ from ha.attrd.model import VALUE_LIMIT
 from ha.cib.language.preflight import ATTRIBUTES
 from ha.client.errors import ClientError
 from ha.client.problems import Problem
-from ha.client.source import attributes, shared_records
+from ha.client.source import shared_records
 from ha.client.source.member_reports import MemberReport
 from ha.client.source.optional import ANSWER_TIMEOUT_MS
-from ha.client.source.workers import connected
 from ha.client.status.model import Finding
 from ha.masking import mask_value
 from ha.pe import view
@@ -68,20 +67,14 @@ class Record(Struct, frozen=True, omit_defaults=True):
 
 def load(root: Root) -> Record | None:
     """Return the record, or None if there is none. The next drill replaces a damaged one. Raises ClientError."""
-    with connected(root, "attrd", timeout_ms=ANSWER_TIMEOUT_MS) as attrd:
-        found = attributes.query(attrd, OWNER, NAME, ANSWER_TIMEOUT_MS)
-    try:
-        return shared_records.decode(found[0].value, Record) if found and found[0].value else None
-    except shared_records.DamagedRecord:
-        return None
+    return shared_records.load(root, OWNER, NAME, Record)
 
 
 def store(root: Root, record: Record) -> None:
     """Store the record, with as many of its findings as fit into an attribute. Raises ClientError."""
     while len(shared_records.encode(record)) > VALUE_LIMIT and len(record.findings) > 1:
         record = replace(record, findings=record.findings[: len(record.findings) // 2])
-    with connected(root, "attrd") as attrd:
-        shared_records.store(attrd, OWNER, NAME, record, 5 * ANSWER_TIMEOUT_MS)
+    shared_records.store(root, OWNER, NAME, record, 5 * ANSWER_TIMEOUT_MS)
 
 
 def read_findings(root: Root, cluster: Cluster, reports: Mapping[str, MemberReport]) -> list[Finding]:

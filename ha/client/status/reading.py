@@ -4,9 +4,10 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
+from typing import TypeVar
 
 from msgspec.structs import replace
 
@@ -62,6 +63,8 @@ MEMBERS_TIMEOUT_MS = 2_000
 """The wait for all members together. It is a little longer than a crmd waits for its own workers."""
 PULSE_TIMEOUT_MS = 1_000
 DEFAULT_CLUSTER_NAME = "linux-ha"
+
+T = TypeVar("T")
 
 
 def read_status(root: Root) -> Status:
@@ -137,6 +140,7 @@ def _observe(root: Root, cib: bytes, cluster: Cluster) -> Observations:
     faults = _disk_faults(root, reports, asks_cib="cib" not in down)
     disks = disk_problems(faults, _view_of_ccm(root) if faults and "ccm" not in down else None)
     drilled = () if is_partial or "attrd" in down else drills.read_findings(root, cluster, reports)
+    deliveries = partial(alert_deliveries.load, root, MEMBERS_TIMEOUT_MS)
     return Observations(
         node=root.node_name() if own is None else own.name,
         dc=dc,
@@ -147,13 +151,13 @@ def _observe(root: Root, cib: bytes, cluster: Cluster) -> Observations:
         corosync=corosync,
         peers=peers,
         has_tie_breaker=any(line.name == "tie_breaker" for line in ha_cf_directives(root)),
-        deliveries=_deliveries(root, down) if has_alerts(cluster) and not is_partial else {},
+        deliveries=_records(down, deliveries) if has_alerts(cluster) and not is_partial else {},
         asked_at_ms=time.time_ns() // 1_000_000,
         is_cib_partial=is_partial,
         causes=(*local.worker_problems(root, down), *disks, *(() if is_partial else _isolation(root, cluster, peers))),
         other_findings=findings,
         readiness=() if is_partial else (*_node_checks(root, cluster, reports, down, findings), *drilled),
-        forecast=None if is_partial or "attrd" in down else stored.load(root),
+        forecast=None if is_partial else _records(down, partial(stored.load, root)),
         read_settings=partial(live_settings, root, cluster),
     )
 
@@ -162,10 +166,7 @@ def _node_checks(
     root: Root, cluster: Cluster, reports: dict[str, MemberReport], down: dict[str, str], own: Iterable[Finding]
 ) -> Iterable[Finding]:
     """Return what the nodes' configuration checks add to this node's `own` findings."""
-    try:
-        records = None if "attrd" in down else shared_result.load(root)
-    except ClientError:
-        records = None
+    records = _records(down, partial(shared_result.load, root))
     errors = {each.id for each in own if isinstance(each, Problem) and each.severity == "error"}
     return [NO_ANSWER] if records is None else node_check_findings(cluster, root.node_name(), records, reports, errors)
 
@@ -183,10 +184,11 @@ def _disk_faults(root: Root, reports: dict[str, MemberReport], *, asks_cib: bool
     return faults_of(root.node_name(), read_faults(root), by_key, cib_errors(root) if asks_cib else {})
 
 
-def _deliveries(root: Root, down: dict[str, str]) -> dict[str, alert_deliveries.Delivery] | None:
+def _records(down: dict[str, str], load: Callable[[], T]) -> T | None:
+    """Return shared records, or None if attrd does not answer. The status then lists their subject as unchecked."""
     try:
-        return None if "attrd" in down else alert_deliveries.load(root, MEMBERS_TIMEOUT_MS)
-    except (NotConnected, SourceError):
+        return None if "attrd" in down else load()
+    except ClientError:
         return None
 
 

@@ -15,7 +15,6 @@ from ha.client.source import shared_records
 from ha.client.source.member_reports import MemberReport
 from ha.client.status.reading import read_pulse
 from ha.client.tokens import create_token
-from ha.ipc.client import Connection
 from ha.mgmtd.views import node_details
 from ha.mgmtd.views.log_search import Filter, search_logs
 from tests.real.support.cluster import running
@@ -128,8 +127,7 @@ def test_a_stream_follows_changes_and_resumes(cluster, client):
 def test_the_pulse_changes_with_the_record_of_a_background_check(cluster, token):
     root = cluster.layout.root("n1")
     before = read_pulse(root)
-    with Connection.open(root, "attrd", program="test") as attrd:
-        shared_records.store(attrd, "#test", "result", "new", 10_000)
+    shared_records.store(root, "#test", "result", "new", 10_000)
     assert read_pulse(root) != before
 
 
