@@ -4,7 +4,7 @@
 reading, writing    YAML text to a tree with line numbers; plain data to YAML text
 vocabulary          every key and the CIB element or attribute that it stands for
 fields              the building blocks of the vocabulary; each can read, export and describe itself
-attribute_sets, resources, checks, constraints, remote_nodes, alerts
+attribute_sets, resources, meta_fields, constraints, remote_nodes, alerts
                     the parts of the vocabulary that have short forms
 drafts              elements as the file describes them, before they have ids
 advice              completes drafts from the agents' metadata

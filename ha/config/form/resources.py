@@ -11,7 +11,6 @@ from collections.abc import Iterable, Mapping
 from ha.cib.language.ids import derive_id
 from ha.cib.language.values import boolean
 from ha.config.form.attribute_sets import META, PARAMS, UTILIZATION, pair_drafts, plain_set_schema
-from ha.config.form.checks import CheckField
 from ha.config.form.drafts import Draft, Item
 from ha.config.form.fields import (
     TEXT,
@@ -38,8 +37,8 @@ from ha.config.form.fields import (
     read_flag,
     record_of,
 )
+from ha.config.form.meta_fields import CheckField, PreflightField
 from ha.config.form.mistakes import Mistake, Place, quoted
-from ha.config.form.preflight import PreflightField
 
 FENCE_CLASS = "stonith"
 _AGENT_PARTS = ("class", "provider", "type")
