@@ -39,6 +39,12 @@ def test_a_failure_is_named_before_the_run_ends(tmp_path):
     assert re.search(r"FAILED \S*test_bad\n.*OSError: no power", done.stderr)
 
 
+def test_a_failure_shows_the_end_of_a_long_error(tmp_path):
+    (tmp_path / "test_it.py").write_text("def test_bad(): raise OSError('failed\\n' + 'noise\\n' * 99 + 'the cause')\n")
+    report = run_pytest(tmp_path).stderr
+    assert "OSError: failed" in report and "the cause" in report and report.count("noise") < 20
+
+
 def test_the_gate_collects_each_failure_once_with_its_error(tmp_path):
     tests = "def test_good(): pass\ndef test_bad(): raise OSError('no power')\ndef test_unprepared(absent): pass\n"
     (tmp_path / "test_it.py").write_text(tests)

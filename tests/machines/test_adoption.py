@@ -78,7 +78,7 @@ def follow(cluster, section):
 
 
 def failing(cluster, command, code):
-    return cluster.run(ALPHA, f"{command}; test $? = {code}", MOVE_TIMEOUT_S)
+    return cluster.run(ALPHA, f'{command}; code=$?; [ $code = {code} ] || ! echo "exit status $code"', MOVE_TIMEOUT_S)
 
 
 def kill_adoption(cluster, after):

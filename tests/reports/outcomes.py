@@ -80,6 +80,8 @@ def append_failures(terminalreporter, path: Path) -> None:
 
 
 def describe_failure(report: pytest.TestReport) -> str:
-    crash = str(getattr(report.longrepr, "reprcrash", None) or report.longrepr)
-    lines = [*crash.splitlines()[:10], *report.capstderr.splitlines()[-5:]]  # a child's traceback ends stderr
+    """Return the test's name, and both ends of its error: a failed command's output ends with the cause."""
+    crash = getattr(report.longrepr, "reprcrash", None)
+    error = (f"{crash.path}:{crash.lineno}: {crash.message}" if crash else str(report.longrepr)).splitlines()
+    lines = [*error[:5], *error[5:][-10:], *report.capstderr.splitlines()[-5:]]  # a child's traceback ends stderr
     return "\n".join([f"FAILED {report.nodeid}", *(f"    {line[:200]}" for line in lines)])
