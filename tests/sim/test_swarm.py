@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from ha.sim.__main__ import run_seed
 from ha.sim.plan import (
     BLOCKING_SEEDS,
     GIVING_UP_SEEDS,
@@ -105,10 +106,10 @@ def run_swarm(first: int, count: int) -> None:
     assert done.returncode == 0, done.stdout[-SHOWN_CHARACTERS:] + done.stderr
 
 
-def replay(sim, seed: int) -> None:
-    status, output = sim("replay", str(seed))
-    assert status == 0, output[-SHOWN_CHARACTERS:]
-    assert f"seed {seed} at commit" in output
+def replay(seed: int) -> None:
+    """Run a seed without the copies that test readiness, which only the swarm and the command `replay` make."""
+    result = run_seed(seed)
+    assert result.ok, "\n".join([*result.trace, result.failure])[-SHOWN_CHARACTERS:]
 
 
 @pytest.mark.heavy
@@ -125,19 +126,21 @@ def test_the_swarm_is_green(first: int) -> None:
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("seed", FOUND)
-def test_seeds_that_found_bugs(sim, seed: int) -> None:
-    replay(sim, seed)
+def test_seeds_that_found_bugs(seed: int) -> None:
+    replay(seed)
 
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("seed", [4000012, 4000015, 4000016])
-def test_a_disaster_that_one_node_survives(sim, seed: int) -> None:
+def test_a_disaster_that_one_node_survives(seed: int) -> None:
     """One node survives, out of five, out of two, and out of four with a tie-breaker."""
-    replay(sim, seed)
+    replay(seed)
 
 
 def test_replay_of_a_good_seed(sim) -> None:
-    replay(sim, 8)
+    status, output = sim("replay", "8")
+    assert status == 0, output[-SHOWN_CHARACTERS:]
+    assert "seed 8 at commit" in output
 
 
 @pytest.mark.parametrize(
