@@ -247,7 +247,7 @@ def test_the_node_that_reaches_qnetd_takes_over_from_an_isolated_one(with_device
 
 
 @needs_qdevice
-def test_the_status_names_a_node_without_the_devices_vote(with_device):
+def test_the_status_and_a_rehearsal_name_a_node_without_the_devices_vote(with_device):
     def reasons():
         status = json.loads(n1.run("ha status --output-as json").stdout)
         return {each["id"]: each["text"] for each in status["problems"] if each["code"] == "no-device-vote"}
@@ -258,9 +258,12 @@ def test_the_status_names_a_node_without_the_devices_vote(with_device):
     try:
         wait_until(reasons, TIMEOUT_S, every=1, what="the status reports the vote")
         assert "corosync-qdevice does not run there" in reasons()["no-device-vote:n2"]
+        rehearsal = n1.run("ha rehearse", check=False)
+        assert rehearsal.returncode == 1 and "the quorum device does not vote for n2" in rehearsal.stdout, rehearsal
     finally:
         wait_until(lambda: not n2.run("corosync-qdevice", check=False).returncode, TIMEOUT_S, what="it starts again")
     wait_until(lambda: not reasons(), TIMEOUT_S, every=1, what="the warning ends")
+    assert "does not vote" not in n1.run("ha rehearse", check=False).stdout
 
 
 @pytest.mark.release  # The gate has the split in which one node reaches qnetd.
