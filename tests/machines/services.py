@@ -27,7 +27,7 @@ DEVICE = {
 }
 
 
-def _pairs(owner: str, values: dict[str, object]) -> str:
+def pairs(owner: str, values: dict[str, object]) -> str:
     return "".join(f'<nvpair id="{owner}-{name}" name="{name}" value="{value}"/>' for name, value in values.items())
 
 
@@ -40,15 +40,15 @@ def _primitive(name: str) -> str:
 CONFIGURATION = f"""<configuration>
 <resources>
   <primitive id="power" class="stonith" type="fence_apc">
-    <instance_attributes id="power-parameters">{_pairs("power", DEVICE)}</instance_attributes>
+    <instance_attributes id="power-parameters">{pairs("power", DEVICE)}</instance_attributes>
   </primitive>
   <group id="store">{"".join(map(_primitive, GROUP))}</group>
   <clone id="{CLONED}-clone">{_primitive(CLONED)}</clone>
 </resources>
 <rsc_defaults>
-  <meta_attributes id="sticky">{_pairs("sticky", {"resource-stickiness": 100})}</meta_attributes>
+  <meta_attributes id="sticky">{pairs("sticky", {"resource-stickiness": 100})}</meta_attributes>
 </rsc_defaults>
-<op_defaults><meta_attributes id="limits">{_pairs("limits", {"timeout": "30s"})}</meta_attributes></op_defaults>
+<op_defaults><meta_attributes id="limits">{pairs("limits", {"timeout": "30s"})}</meta_attributes></op_defaults>
 </configuration>"""
 """In XML, which Pacemaker and every release accept."""
 

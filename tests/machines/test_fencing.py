@@ -21,6 +21,14 @@ LIAR = """#!/bin/sh
 grep -q action=metadata || exit 0
 echo '<resource-agent><parameters/><actions><action name="reboot"/><action name="status"/></actions></resource-agent>'
 """
+BY_NAME = """#!/bin/sh
+# Like a hypervisor's agent: it lists all machines, and its parameter `port` takes a machine's name.
+options=$(cat)
+case $options in
+*action=list*) printf '%s,\\n' n1 n2 n3 ;;
+*) echo "$options" | sed 's/^port=n/port=/; s/^plug=n/plug=/' | fence_apc ;;
+esac
+"""
 SLOW_METADATA = """#!/bin/sh
 options=$(cat)
 case $options in
@@ -76,6 +84,31 @@ def test_a_device_that_does_not_list_the_dc_is_skipped_and_the_next_dc_sends_the
         cluster.run(other, f"grep -q 'the device does not list {dc}' /var/log/heartbeat/ha-log")
         cluster.run(other, f"grep -q 'liar on .* but {dc} is still running' /var/log/heartbeat/ha-log")
         assert f"{dc} 0" in cluster.run(other, "cat /lab/pages").splitlines()
+
+
+def add_devices_with_a_fixed_port(cluster, *ports):
+    """Replace the switch's device by one for each of these machines. They are tried in this order."""
+    for machine in cluster.machines:
+        machine.write("/usr/sbin/fence_by_name", BY_NAME, 0o755)
+    login = {name: value for name, value in services.DEVICE.items() if name != "pcmk_host_map"}
+    devices = "".join(
+        f'<primitive id="vm-{number}" class="stonith" type="fence_by_name"><instance_attributes id="vm-{number}-p">'
+        f"{services.pairs(f'vm-{number}', login | {'port': port})}</instance_attributes></primitive>"
+        for number, port in enumerate(ports)
+    )
+    cluster.run("n1", f"cibadmin --modify --allow-create --xml-text '<resources>{devices}</resources>'")
+    cluster.run("n1", "cibadmin --delete --xml-text '<primitive id=\"power\"/>'")
+    cluster.settle()
+
+
+def test_a_device_whose_fixed_port_is_another_node_does_not_fence_the_target():
+    with running("heartbeat") as cluster, cluster.disturbing(*cluster.nodes):
+        add_devices_with_a_fixed_port(cluster, "n2", "n3", "n1")
+        boots = cluster["n3"].boots
+        cluster.to_be_fenced.append("n3")
+        cluster.run("n1", "stonith_admin --reboot n3")
+        assert cluster.switch.fenced == ["n3"]
+        cluster["n3"].await_boot(after=boots)
 
 
 @pytest.mark.release  # A rare race. In the gate, the other tests fence with fence_apc's declared parameter.
