@@ -32,7 +32,7 @@ resources:
       - nginx:
           agent: "systemd:nginx"
           monitor: 2s
-          check: {{http: "http://127.0.0.1/index.html", failures: 100}}
+          check: {{http: "http://127.0.0.1/index.html", failures: 1000}}
           preflight: {{command: nginx-config, same: [/etc/nginx]}}
   shop: {{agent: "systemd:shop", check: {{command: shop-answers}}}}
   mailer: {{agent: "systemd:mailer"}}

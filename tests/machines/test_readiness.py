@@ -89,10 +89,10 @@ ROUNDS = [
         Fault("validation-failed:vip", "ip link delete public", shop.ADD_INTERFACE),
         Fault("failover-suspended:mailer", f"ha resource ban mailer {STANDBY}"),
     ], "ha resource drill"),
-    Round([
+    Round([  # The commands of FAIL_A_START come first, because they would also report the other failures.
+        Fault("failed-too-often:mailer", FAIL_A_START, f"rm /run/refuse && {AFTER_RECOVERY}"),
         Fault("operation-failed:queue", "echo 60 >/run/slow", AFTER_RECOVERY, ACTIVE),
         Fault("operation-failed:data", "mount -o remount,bind,ro /srv/data", AFTER_RECOVERY, ACTIVE),
-        Fault("failed-too-often:mailer", FAIL_A_START, f"rm /run/refuse && {AFTER_RECOVERY}"),
     ], stops_on=(ACTIVE, STANDBY)),
     Round([
         removed("validation-failed:queue", "/var/lib/heartbeat/lrm/secrets/queue", REMEDY),
