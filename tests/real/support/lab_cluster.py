@@ -23,6 +23,7 @@ from tests.real.support.client_host import COMMAND_TIMEOUT_S, DAEMONS, EMPTIED, 
 from tests.real.support.cluster import AGENT, TestCluster, running
 from tests.real.support.legacy_lab import why_no_lab
 
+SHOWN_LOG_CHARACTERS = 30_000
 CONFIGURATION = """<configuration><crm_config><cluster_property_set id="options">
 <nvpair id="fencing" name="stonith-enabled" value="true"/></cluster_property_set></crm_config>
 <resources><primitive id="power-switch" class="stonith" type="fence_lab">
@@ -121,10 +122,15 @@ class LabHost(ClientHost):
 
 @contextlib.contextmanager
 def lab_running(hosts: int = 3) -> Iterator[LabCluster]:
-    """Yield a formed cluster with fencing."""
+    """Yield a formed cluster with fencing. A failure prints the end of each host's log."""
     with Lab(hosts) as lab:
         stack = lab_stack.Ours(lab, fencing="yes")
-        yield LabCluster(lab, stack)
+        try:
+            yield LabCluster(lab, stack)
+        except Exception:
+            for log in sorted(lab.base.glob(f"hosts/*/disk{stack.log}")):
+                print(f"==== {log}\n{log.read_text(errors='replace')[-SHOWN_LOG_CHARACTERS:]}")
+            raise
 
 
 LAB = pytest.param("lab", marks=pytest.mark.skipif(bool(why_no_lab()), reason=why_no_lab()))
