@@ -13,6 +13,7 @@ from tests.lab.hosts import wait_until
 from tests.lab.machines import images, machine
 from tests.machines.cluster import TIMEOUT_S, Cluster, booted
 from tests.machines.services import DEVICE
+from tests.real.support.database_servers import SLOW_GALERA
 from tests.real.support.false_alarms import assert_no_false_alarm
 from tests.real.support.recipes import Reader, section
 
@@ -35,8 +36,6 @@ FILES = {
 }
 SHARED_FOLDER = {"device: /dev/disk/by-id/DISK, fstype: ext4": "device: /lab/files, fstype: none, options: bind"}
 """These hosts reach no disk. test_web_and_files.py mounts a real file system."""
-SLOW_GALERA = {"wsrep_provider_options=": "#wsrep_provider_options="}
-"""The page advises this for machines that stall, and these hosts share a few processors."""
 POSTGRESQL = "postgresql.md"
 SWITCHOVER, REPAIR = "Switch over to another node", "Bring back a primary that failed"
 
@@ -59,12 +58,8 @@ def with_servers(units: str, count: int = 3) -> Iterator[tuple[Cluster, Reader]]
         with cluster.disturbing(*cluster.nodes):
             parameters = " ".join(f"'{name}={value}'" for name, value in DEVICE.items())
             cluster.run("n1", f"ha fencing add power fence_apc {parameters}")
-            yield (
-                cluster,
-                Reader(
-                    cluster.nodes, partial(cluster.run, timeout_s=3 * TIMEOUT_S), FILES, SHARED_FOLDER | SLOW_GALERA
-                ),
-            )
+            replaced = SHARED_FOLDER | dict([SLOW_GALERA])
+            yield cluster, Reader(cluster.nodes, partial(cluster.run, timeout_s=3 * TIMEOUT_S), FILES, replaced)
 
 
 def holders(cluster: Cluster, address: str) -> list[str]:

@@ -15,6 +15,8 @@ from tests.examples import configuration_of
 from tests.real.support.legacy_lab import why_no_lab
 
 PATIENCE_S = 180
+SLOW_GALERA = ("wsrep_provider_options=", "#wsrep_provider_options=")
+"""The replacement that galera.md advises for machines that stall. The lab's hosts share a few processors."""
 
 
 def shown(kind: str, page: str) -> str:
@@ -130,10 +132,8 @@ class Galera(MariaDB):
     def prepare(self, host: Any) -> None:
         host.run("install -d -o mysql /var/log/mysql")
         host.run("mariadbd --bootstrap --user=mysql", input="FLUSH PRIVILEGES;\n" + self.accounts)
-        host.write(
-            "/etc/mysql/mariadb.conf.d/90-galera.cnf",
-            shown("galera.cnf", "galera.md").replace("10.77.0.1", host.address),
-        )
+        settings = shown("galera.cnf", "galera.md").replace("10.77.0.1", host.address)
+        host.write("/etc/mysql/mariadb.conf.d/90-galera.cnf", settings.replace(*SLOW_GALERA))
 
     def takes_writes(self, host: Any) -> bool:
         return bool(host.run(f"ip -o address show to {self.address}", check=False).stdout)
