@@ -12,7 +12,7 @@ from msgspec import Struct
 from ha.client import changes
 from ha.client.alerts.configuration import require_alerts
 from ha.client.alerts.courier import ATTRD_TIMEOUT_MS
-from ha.client.errors import ClientError
+from ha.client.errors import ClientError, caused_by
 from ha.client.exit_codes import Exit
 from ha.client.source import alert_deliveries
 from ha.crm.model.alerts import AlertAgent, AlertEvent, call_of, node_event, read_alerts
@@ -79,6 +79,8 @@ def _run(root: Root, agent: AlertAgent, event: AlertEvent, run_job: Callable[[Jo
         address = alert_deliveries.address_digest(job.environment)
     if changes.is_live():
         delivery = alert_deliveries.Delivery(node, time.time_ns() // 1_000_000, error, address=address)
-        with ClientError.wrapping(ClientError, Exit.NOT_CONNECTED, "cannot record the outcome of the sample: "):
+        try:
             alert_deliveries.store(root, request.settings, delivery, ATTRD_TIMEOUT_MS)
+        except ClientError as failure:
+            raise caused_by([failure], f"cannot record the outcome of the sample: {failure}") from failure
     return error

@@ -185,7 +185,7 @@ def _disk_faults(root: Root, reports: dict[str, MemberReport], *, asks_cib: bool
 
 
 def _records(down: dict[str, str], load: Callable[[], T]) -> T | None:
-    """Return shared records, or None if attrd does not answer. The status then lists their subject as unchecked."""
+    """Return shared records, or None if attrd does not answer."""
     try:
         return None if "attrd" in down else load()
     except ClientError:
