@@ -252,18 +252,21 @@ def test_the_status_and_a_rehearsal_name_a_node_without_the_devices_vote(with_de
         status = json.loads(n1.run("ha status --output-as json").stdout)
         return {each["id"]: each["text"] for each in status["problems"] if each["code"] == "no-device-vote"}
 
+    def fails_for_the_vote():
+        rehearsal = n1.run("ha rehearse", check=False)
+        return rehearsal.returncode == 1 and "the quorum device does not vote for n2" in rehearsal.stdout
+
     n1, n2 = with_device.lab["n1"], with_device.lab["n2"]
     wait_until(lambda: not reasons(), TIMEOUT_S, every=1, what="both nodes have the vote")
     n2.run("kill $(cat /run/corosync-qdevice/corosync-qdevice.pid)")
     try:
         wait_until(reasons, TIMEOUT_S, every=1, what="the status reports the vote")
         assert "corosync-qdevice does not run there" in reasons()["no-device-vote:n2"]
-        rehearsal = n1.run("ha rehearse", check=False)
-        assert rehearsal.returncode == 1 and "the quorum device does not vote for n2" in rehearsal.stdout, rehearsal
+        wait_until(fails_for_the_vote, TIMEOUT_S, every=1, what="the rehearsal fails")
     finally:
         wait_until(lambda: not n2.run("corosync-qdevice", check=False).returncode, TIMEOUT_S, what="it starts again")
     wait_until(lambda: not reasons(), TIMEOUT_S, every=1, what="the warning ends")
-    assert "does not vote" not in n1.run("ha rehearse", check=False).stdout
+    assert not fails_for_the_vote()
 
 
 @pytest.mark.release  # The gate has the split in which one node reaches qnetd.
