@@ -116,12 +116,13 @@ class Review:
 
     def _load(self, suffix: str, record_type: type[R], empty: Callable[[], R]) -> R:
         name = self._attribute + suffix
-        for record in shared_records.load_all(self._root, HISTORY_NODE, name, record_type, ATTRD_TIMEOUT_MS).values():
-            if record is not None:
-                return record
+        found = shared_records.load_all(self._root, HISTORY_NODE, name, record_type, ATTRD_TIMEOUT_MS)
+        record = next(iter(found.values()), empty())
+        if record is None:
             self._log("warning", "the record of earlier messages is damaged, so some may be repeated")
-            self._store(suffix, empty())
-        return empty()
+            record = empty()
+            self._store(suffix, record)
+        return record
 
     def _store(self, suffix: str, record: object) -> None:
         shared_records.store(self._root, HISTORY_NODE, self._attribute + suffix, record, ATTRD_TIMEOUT_MS)
