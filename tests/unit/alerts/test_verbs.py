@@ -150,6 +150,16 @@ def test_the_outcome_of_a_sample_is_recorded_for_the_status(node):
         ]
 
 
+def test_a_sample_that_cannot_be_recorded_fails_with_the_code_of_the_cause(node, monkeypatch):
+    def time_out(*_):
+        raise ClientError(Exit.TIMEOUT, "attrd does not answer")
+
+    monkeypatch.setattr(alert_deliveries, "store", time_out)
+    with pytest.raises(ClientError, match="cannot record the outcome of the sample: attrd does not answer") as raised:
+        list(send_samples(node.root, ["pager"], run_job=Agents()))
+    assert raised.value.code == Exit.TIMEOUT
+
+
 @pytest.mark.parametrize("path", ["hook", "cert"])
 def test_a_word_in_the_address_does_not_garble_the_error_of_a_webhook(node, path):
     commit(node.root, configuration.add(node.root, "new", "webhook", [f"https://example.org/{path}"]), wait=False)
