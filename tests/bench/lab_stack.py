@@ -110,6 +110,11 @@ class Ours(stacks.Pacemaker):
             self.properties["stonith-action"] = "off"
             FenceServer(lab).start()
 
+    def print_logs(self) -> None:
+        """Print the end of each host's log, which the lab deletes. It also works for a host that is off."""
+        for log in sorted(self.lab.base.glob(f"hosts/*/disk{self.log}")):
+            print(f"==== {log}\n{log.read_text(errors='replace')[-30_000:]}")
+
     @classmethod
     def from_settings(cls, lab: Any, settings: dict[str, str]) -> Any:
         return cls(lab, **settings)

@@ -49,7 +49,7 @@ def test_a_device_that_does_not_list_the_dc_is_skipped_and_the_next_dc_sends_the
         dc = cluster.status("n1")["dc"]
         other = next(name for name in cluster.nodes if name != dc)
         elsewhere = services.DEVICE | {"pcmk_host_map": "n1:7;n2:8;n3:9", "pcmk_host_check": "dynamic-list"}
-        pairs = "".join(f'<nvpair id="e-{name}" name="{name}" value="{value}"/>' for name, value in elsewhere.items())
+        pairs = services.pairs("e", elsewhere)
         for machine in cluster.machines:
             machine.write("/usr/bin/pager-agent", PAGER, 0o755)
             machine.write("/usr/sbin/fence_liar", LIAR, 0o755)

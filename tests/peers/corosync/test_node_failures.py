@@ -92,8 +92,7 @@ class Cluster:
             finally:
                 self.repair()
         finally:
-            for log in sorted(self.lab.base.glob(f"hosts/*/disk{self.stack.log}")):
-                print(f"==== {log}\n{log.read_text()[-30_000:]}")
+            self.stack.print_logs()
 
     def move_to(self, name):
         """Move the resource to a host, have every host acknowledge a write, and return the host."""
@@ -266,7 +265,7 @@ def test_the_status_and_a_rehearsal_name_a_node_without_the_devices_vote(with_de
     finally:
         wait_until(lambda: not n2.run("corosync-qdevice", check=False).returncode, TIMEOUT_S, what="it starts again")
     wait_until(lambda: not reasons(), TIMEOUT_S, every=1, what="the warning ends")
-    assert not fails_for_the_vote()
+    assert "does not vote" not in n1.run("ha rehearse", check=False).stdout
 
 
 @pytest.mark.release  # The gate has the split in which one node reaches qnetd.

@@ -23,7 +23,6 @@ from tests.real.support.client_host import COMMAND_TIMEOUT_S, DAEMONS, EMPTIED, 
 from tests.real.support.cluster import AGENT, TestCluster, running
 from tests.real.support.legacy_lab import why_no_lab
 
-SHOWN_LOG_CHARACTERS = 30_000
 CONFIGURATION = """<configuration><crm_config><cluster_property_set id="options">
 <nvpair id="fencing" name="stonith-enabled" value="true"/></cluster_property_set></crm_config>
 <resources><primitive id="power-switch" class="stonith" type="fence_lab">
@@ -128,8 +127,7 @@ def lab_running(hosts: int = 3) -> Iterator[LabCluster]:
         try:
             yield LabCluster(lab, stack)
         except Exception:
-            for log in sorted(lab.base.glob(f"hosts/*/disk{stack.log}")):
-                print(f"==== {log}\n{log.read_text(errors='replace')[-SHOWN_LOG_CHARACTERS:]}")
+            stack.print_logs()
             raise
 
 
