@@ -9,6 +9,7 @@ machines      hosts that boot systemd from a minimal Debian, and get the product
 stacks        Pacemaker, Heartbeat 3, keepalived and serf behind one interface (tests.bench.lab_stack adds ours)
 packages      the files of Debian packages that are not installed
 remoted       Debian's pacemaker-remoted on the lab's remote hosts
+writing_client  a client that keeps writing, with its gaps and lost writes; client_protocols has its services
 measure       one experiment per call, one JSON line per sample
 shell         an interactive lab
 cibbench      CIB reads and writes per second, run on a host of a Pacemaker cluster

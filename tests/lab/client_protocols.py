@@ -1,0 +1,64 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The services of `writing_client`. Both databases need the table of `TABLE`."""
+
+from __future__ import annotations
+
+import contextlib
+import http.client
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+import psycopg
+import pymysql
+
+TABLE = "CREATE TABLE numbers (number INTEGER PRIMARY KEY)"
+INSERT, SELECT = "INSERT INTO numbers VALUES (%s)", "SELECT number FROM numbers"
+HTTP_TIMEOUT_S = 2
+
+
+@dataclass(frozen=True)
+class PostgreSQL:
+    connection: str
+    """A connection string of libpq, with the address, the port and the timeouts."""
+    errors = (psycopg.Error,)
+
+    def write(self, number: int) -> None:
+        with psycopg.connect(self.connection, autocommit=True) as connection:
+            connection.execute(INSERT, [number])
+
+    def stored(self) -> set[int]:
+        with psycopg.connect(self.connection, autocommit=True) as connection:
+            return {number for (number,) in connection.execute(SELECT)}
+
+
+@dataclass(frozen=True)
+class MariaDB:
+    connection: Mapping[str, Any]
+    """The arguments of PyMySQL's `connect`, with the address, the port and the timeouts."""
+    errors = (pymysql.Error,)
+
+    def write(self, number: int) -> None:
+        with pymysql.connect(**self.connection, autocommit=True) as connection, connection.cursor() as cursor:
+            cursor.execute(INSERT, [number])
+
+    def stored(self) -> set[int]:
+        with pymysql.connect(**self.connection) as connection, connection.cursor() as cursor:
+            cursor.execute(SELECT)
+            return {number for (number,) in cursor}
+
+
+@dataclass(frozen=True)
+class Http:
+    """Writes with `PUT /NUMBER`, as through a proxy to a backend that the test runs."""
+
+    address: str
+    port: int
+    stored: Callable[[], set[int]]
+    errors = (OSError, http.client.HTTPException)
+
+    def write(self, number: int) -> None:
+        with contextlib.closing(http.client.HTTPConnection(self.address, self.port, HTTP_TIMEOUT_S)) as connection:
+            connection.request("PUT", f"/{number}")
+            if (status := connection.getresponse().status) != http.HTTPStatus.NO_CONTENT:
+                raise http.client.HTTPException(f"status {status}")
