@@ -35,6 +35,7 @@ _WITHOUT_SCENARIO = {
         "cpu-quota", "enforce-ticket-expiry", "fence-absent-peer", "fencing-disarmed-until", "fencing-drill-interval",
         "fencing-mass-hold", "fencing-mass-limit", "kill-if-stop-fails", "memory-max", "takeover-grace", "tasks-max",
         "detect-power-off", "preflight-command", "preflight-same", "preflight-timeout", "resource-drill-interval",
+        "requires-link",
     ),
     "newer than the Pacemaker 2.1.5 that records the outcomes": ("fence-remote-without-quorum", "node-pending-timeout"),
     "no daemon acts on it": ("cluster-infrastructure", "dc-version", "description", "external-ip"),

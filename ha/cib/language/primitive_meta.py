@@ -21,6 +21,8 @@ PRIMITIVE_META = (
     Parameter("critical", "boolean", "true", "Let the resource make those move that it is colocated with"),
     Parameter("requires", "select", "", "What must be given before a start: by default quorum for a fence device or "
               "without fencing, else unfencing if a device provides it, else fencing", REQUIRES),
+    Parameter("requires-link", "string", "", "Avoid a node on which this network interface has no carrier: a name, or "
+              "auto for the interface that leads to the parameter ip"),
     Parameter("migration-threshold", "score", "INFINITY", "Failures on a node after which the resource leaves it"),
     Parameter("failure-timeout", "duration", "0", "Time after the last failure at which all expire, 0 for never"),
     Parameter("multiple-active", "select", "stop_start", "What to do if it runs on several nodes", MULTIPLE_ACTIVE),

@@ -12,6 +12,7 @@ from ha.cib.language import checks, preflight
 from ha.cib.language.acceptances import accepted_id, is_acceptance
 from ha.cib.language.option import Option
 from ha.cib.language.options import BY_NAME, ClusterOptions
+from ha.cib.language.required_links import REQUIRES_LINK
 from ha.cib.language.values import boolean
 from ha.config.alert_parameters import FORMAT, FORMATS
 from ha.config.convert.model import Remarks
@@ -99,6 +100,13 @@ def remark_on_checks(root: etree._Element, remarks: Remarks) -> None:
             remarks.lost(pair, f"{what} and a hung service counts as healthy", "use an agent that tests the service")
         elif pair.get("name") in map(preflight.ATTRIBUTES.get, ("command", "same")) and pair.get("value"):
             remarks.changed(pair, f"{pair.get('name')}: Pacemaker ignores it, because it does not drill the standby")
+
+
+def remark_on_links(root: etree._Element, remarks: Remarks) -> None:
+    for pair in root.iterfind(f"configuration//meta_attributes/nvpair[@name='{REQUIRES_LINK}']"):
+        if pair.get("value"):
+            what = f"{REQUIRES_LINK}: Pacemaker ignores it, so the resource stays on a node whose cable is pulled"
+            remarks.lost(pair, what, "use a clone of ocf:heartbeat:ethmonitor with a location rule")
 
 
 def remark_on_power_off_detection(root: etree._Element, remarks: Remarks) -> None:

@@ -59,6 +59,7 @@ def convert(
     extensions.remark_on_agents(root, remarks)
     extensions.remark_on_limits(root, remarks)
     extensions.remark_on_checks(root, remarks)
+    extensions.remark_on_links(root, remarks)
     extensions.remark_on_power_off_detection(root, remarks)
     extensions.remark_on_later_settings(root, remarks)
     for node in list(root.iterfind("configuration/nodes/node")):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The keys `check` and `preflight` of a resource, which are short forms of its meta attributes with those prefixes."""
+"""The keys `check`, `preflight` and `requires-link` of a resource, which are short forms of its meta attributes."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ import shlex
 from collections.abc import Callable, Mapping
 
 from ha.cib.language import checks, preflight
+from ha.cib.language.required_links import REQUIRES_LINK
 from ha.config.form.attribute_sets import add_meta_pairs, text_pair
 from ha.config.form.drafts import Draft, Item
 from ha.config.form.fields import TEXT, Data, Element, Field, JsonSchema, Usage, one_or_many, record_of
@@ -98,3 +99,22 @@ class PreflightField(_MetaField):
         if shlex.join(paths) != values.get("same", ""):
             return None
         return {**values, "same": paths} if paths else dict(values)
+
+
+class LinkField(Field):
+    """The key `requires-link`. It must follow the field `meta`, and its value is validated as a meta attribute."""
+
+    keys = (REQUIRES_LINK,)
+    holds_text = True
+
+    def read(self, entries: Mapping[str, Item], draft: Draft) -> None:
+        if item := entries.get(REQUIRES_LINK):
+            add_meta_pairs(entries, REQUIRES_LINK, self.keys, [text_pair(REQUIRES_LINK, item.text(), item)], draft)
+
+    def export(self, element: Element, usage: Usage, data: Data) -> None:
+        """Move the value out of `meta`. It stays there if it is empty, or has a rule or a reference."""
+        meta = data.get("meta")
+        if isinstance(meta, dict) and isinstance(meta.get(REQUIRES_LINK), str) and meta[REQUIRES_LINK]:
+            data[REQUIRES_LINK] = meta.pop(REQUIRES_LINK)
+            if not meta:
+                del data["meta"]

@@ -37,7 +37,7 @@ from ha.config.form.fields import (
     read_flag,
     record_of,
 )
-from ha.config.form.meta_fields import CheckField, PreflightField
+from ha.config.form.meta_fields import CheckField, LinkField, PreflightField
 from ha.config.form.mistakes import Mistake, Place, quoted
 
 FENCE_CLASS = "stonith"
@@ -242,13 +242,13 @@ class _Content(Field):
 
 _DESCRIPTION = Attribute("description")
 SETTINGS = (PARAMS, META, UTILIZATION, _Operations())
-_SHORT_FORMS = (CheckField(), PreflightField())
+_SHORT_FORMS = (CheckField(), PreflightField(), LinkField())
 _PRIMITIVE = Kind(
     "primitive", implied_id(), _DESCRIPTION, _Agent(), Attribute("template"), *SETTINGS, *_SHORT_FORMS,
     needs=["agent|template"],
 )  # fmt: skip
 _TEMPLATE = Kind("template", implied_id(), _DESCRIPTION, _Agent(), *SETTINGS, *_SHORT_FORMS, needs=["agent"])
-_GROUP = Kind("group", implied_id(), _DESCRIPTION, PARAMS, META, _Members("group"))
+_GROUP = Kind("group", implied_id(), _DESCRIPTION, PARAMS, META, LinkField(), _Members("group"))
 
 _CONTAINER = attributes("image replicas replicas-per-host promoted-max masters run-command network options")
 _PORT = Kind("port-mapping", Id(), *attributes("port internal-port range"), id_words=["port", "@port", "@range"])

@@ -20,6 +20,7 @@ LATER_NAMES = frozenset({
     "crmd-finalization-timeout", "crmd-integration-timeout", "fence-absent-peer", "fencing-max-attempts",
     "fencing-reaction", "fencing-watchdog-timeout", *preflight.ATTRIBUTES.values(),
     ClusterOptions.resource_drill_interval_ms.name,
+    "requires-link",
 })  # fmt: skip
 """The options and meta attributes that release 0.2.0 did not know, or as `description`, not everywhere."""
 
