@@ -36,9 +36,10 @@ from ha.client.secrets.masked_cib import merge_remote
 from ha.client.source.xml_input import read_stream
 from ha.config.agents import installed_catalog
 from ha.config.alert_addresses import address_fault
+from ha.config.form import merging
 from ha.config.form.absent_nodes import skip_absent_nodes
 from ha.config.form.export import EXPORTED_SECTIONS
-from ha.config.form.merging import Merged, merge
+from ha.config.form.merging import Merged
 from ha.config.form.reading import Form, read_form
 from ha.config.validation import Finding, validate
 from ha.config.validation.earlier_releases import as_in_a_file
@@ -88,8 +89,11 @@ class Applied(NamedTuple):
     warnings: tuple[str, ...]
 
 
-def read(path: Path) -> Form | Plan | bytes:
-    """Return a YAML file as a Form, a saved plan as a Plan, and XML as its bytes. "-" is standard input."""
+def read(path: Path, *, merge: bool = False) -> Form | Plan | bytes:
+    """Return a YAML file as a Form, a saved plan as a Plan, and XML as its bytes. "-" is standard input.
+
+    With `merge`, the file must be YAML. Its entries are added or replace those of their names, and all others stay.
+    """
     name = "standard input" if str(path) == "-" else str(path)
     try:
         with contextlib.nullcontext(sys.stdin.buffer) if str(path) == "-" else path.open("rb") as stream:
@@ -101,14 +105,21 @@ def read(path: Path) -> Form | Plan | bytes:
     except ConfigError:
         head = ""  # cut within a character, or not text: the reader says which
     if _SAVED_PLAN.match(head):
+        if merge:
+            text = f"{name} is a saved plan, whose change is fixed, so it cannot be merged. "
+            raise ClientError(Exit.USAGE, text, "Give --merge when you make the plan, and not when you apply it")
         return model.decode(data, name)
-    return data if head.lstrip().startswith("<") or compression_of(data[:8]) else parse_form(data, name)
+    if head.lstrip().startswith("<") or compression_of(data[:8]):
+        if merge:
+            raise ClientError(Exit.DATA_ERROR, f"{name} is XML, and only YAML can be merged")
+        return data
+    return parse_form(data, name, merge=merge)
 
 
-def parse_form(data: bytes, name: str) -> Form:
-    """Return the Form of YAML text. `name` names it in messages."""
+def parse_form(data: bytes, name: str, *, merge: bool = False) -> Form:
+    """Return the Form of YAML text. `name` names it in messages. `merge` is as for `read`."""
     with ClientError.wrapping(ConfigError, Exit.DATA_ERROR), paused_collector():
-        return read_form(data, name)
+        return msgspec.structs.replace(read_form(data, name), is_partial=merge)
 
 
 def merge_form(
@@ -126,7 +137,7 @@ def merge_form(
         if form.is_remote:
             merged = merge_remote(form, cib, catalog, declared_secrets(root, cib), for_writing=for_writing)
         else:
-            merged = merge(form, cib, catalog)
+            merged = merging.merge(form, cib, catalog)
         merged, skipped = (merged, []) if offline else skip_absent_nodes(merged, nodes)
         nodes = (*nodes, *skipped)
         findings = validate(merged.configuration, catalog, cib.find("configuration"), nodes=nodes, offline=offline)
@@ -180,7 +191,7 @@ def read_initial(root: Root, path: Path, nodes: Sequence[str]) -> Initial:
 
 
 def plan_form(root: Root, form: Form, *, for_writing: bool = False, nodes: Sequence[str] = ()) -> Proposal:
-    """Return the plan that replaces the configuration's sections by those in the form.
+    """Return the plan that replaces the configuration's sections, or with a partial form its entries, by the form's.
 
     The plan of a remote form may only be shown, unless it is made `for_writing`. `nodes` names cluster nodes that are
     yet to be added.

@@ -23,20 +23,28 @@ from ha.config.name_lists import listed
 from ha.root import Root
 
 yes_option = click.option("--yes", "-y", is_flag=True, help="Do not ask before deleting or stopping anything.")
+merge_option = click.option(
+    "--merge", is_flag=True, help="Add the file's entries, or replace those of the same name. Keep all others."
+)
 
 
-def carry_out(root: Root, plan: Plan, mode: Mode, *, approved: bool, again: Callable[[], Plan] | None = None) -> None:
+def carry_out(
+    root: Root, plan: Plan, mode: Mode, *, approved: bool, again: Callable[[], Plan] | None = None,
+    can_merge: bool = False,
+) -> None:  # fmt: skip
     """Show the plan and, unless this is a dry run, apply it and wait. Raises ClientError."""
-    if (written := write(root, plan, mode, approved=approved, again=again)) is not None:
+    if (written := write(root, plan, mode, approved=approved, again=again, can_merge=can_merge)) is not None:
         wait(root, written, mode)
 
 
 def write(
-    root: Root, plan: Plan, mode: Mode, *, approved: bool, again: Callable[[], Plan] | None = None
-) -> Plan | None:
+    root: Root, plan: Plan, mode: Mode, *, approved: bool, again: Callable[[], Plan] | None = None,
+    can_merge: bool = False,
+) -> Plan | None:  # fmt: skip
     """Show the plan, ask if necessary, and write it. Return the written plan, or None if there was nothing to write.
 
     If another write outdates the plan, `again` makes a new one, unless the user has been asked about the old one.
+    With `can_merge`, a question about deletions names the option --merge.
     """
     shown: Plan | None = None
     was_asked = False
@@ -57,7 +65,7 @@ def write(
             if not plan.awaits_stop:
                 warn_of_idle_timeout(mode)
             terminal.line()
-            was_asked = not approved and _confirm(plan, has_failed_check)
+            was_asked = not approved and _confirm(plan, has_failed_check, can_merge)
         with progress_and_signals(plan):
             applied = configuration.apply(root, plan, timeout_s=mode.timeout_s)
         record_written()
@@ -95,7 +103,7 @@ def wait(root: Root, plan: Plan, mode: Mode) -> None:
         raise ClientError(Exit.ERROR, f"the configuration is changed, but:{causes}").quoting(remedies)
 
 
-def _confirm(plan: Plan, has_failed_check: bool) -> bool:
+def _confirm(plan: Plan, has_failed_check: bool, can_merge: bool) -> bool:
     """Ask for confirmation if the plan deletes or unsets anything, or itself causes a stop, demotion or fencing.
 
     Returns True if the user was asked. Raises ClientError if the user declines, or if there is no terminal to ask on.
@@ -113,5 +121,5 @@ def _confirm(plan: Plan, has_failed_check: bool) -> bool:
     if has_failed_check and can_ask():
         text = "; it ".join(filter(None, (text, FAILED_CHECK)))
     if text:
-        ask_to_go_ahead(text)
+        ask_to_go_ahead(text, "To keep what the file lacks, add --merge" if can_merge and plan.deletions else "")
     return bool(text)

@@ -92,11 +92,15 @@ def can_ask() -> bool:
         return True
 
 
-def ask_to_go_ahead(text: str) -> None:
-    """Raise ClientError unless the user agrees on a terminal. `text` continues "This", as in "stops web"."""
+def ask_to_go_ahead(text: str, alternative: str = "") -> None:
+    """Raise ClientError unless the user agrees on a terminal. `text` continues "This", as in "stops web".
+
+    `alternative` is a sentence, without its full stop, about what the user may have meant instead.
+    """
     if not sys.stdin.isatty():
-        raise ClientError(Exit.UNSAFE, f"nothing was changed, because this {text}. ", "To go ahead, add --yes")
-    terminal.line(Styled(f"This {text}.", "warning"), err=True)
+        remedy = ". ".join(filter(None, ("To go ahead, add --yes", alternative)))
+        raise ClientError(Exit.UNSAFE, f"nothing was changed, because this {text}. ", remedy)
+    terminal.line(Styled(f"This {text}.", "warning"), f" {alternative}." if alternative else "", err=True)
     if not click.confirm("Go ahead?", err=True):
         raise ClientError(Exit.ERROR, "nothing was changed")
 

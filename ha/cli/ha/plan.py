@@ -33,12 +33,14 @@ FILE = click.Path(path_type=Path)
     context_settings={"ignore_unknown_options": True},
     epilog=examples(
         "ha plan --file cluster.yaml",
+        "ha plan --merge --file database.yaml",
         "ha plan crm_standby --node n1 --update on",
         "ha plan --save move.json -- crm_resource --move -r web -N n2",
         "ha plan -- pcs resource disable web",
     ),
 )
 @click.option("--file", "yaml", type=FILE, metavar="FILE", help="Plan what 'ha apply FILE' would do with this YAML.")
+@applying.merge_option
 @click.option("--edit", "edit", is_flag=True, help="Make the change to the CIB's XML in $EDITOR.")
 @click.option("--cib", "xml", type=FILE, metavar="FILE", help="The change is in this edited copy of the CIB.")
 @click.option("--save", "save", type=FILE, metavar="FILE", help="Save the plan for 'ha apply'.")
@@ -46,8 +48,8 @@ FILE = click.Path(path_type=Path)
 @reading_verb
 @click.argument("command", nargs=-1, type=click.UNPROCESSED)
 def plan(
-    root: Root, yaml: Path | None, edit: bool, xml: Path | None, save: Path | None, everything: bool, as_json: bool,
-    command: tuple[str, ...],
+    root: Root, yaml: Path | None, merge: bool, edit: bool, xml: Path | None, save: Path | None, everything: bool,
+    as_json: bool, command: tuple[str, ...],
 ) -> None:  # fmt: skip
     """Show a change and the actions that it would cause, in order. Nothing is changed.
 
@@ -57,11 +59,15 @@ def plan(
     A saved plan of a YAML file is valid until the configuration changes. Any other plan is valid until anything in the
     CIB changes.
     """
+    if merge and yaml is None:
+        if len(command) != 1:
+            raise click.UsageError("--merge needs a YAML file: give --file FILE")
+        yaml, command = Path(command[0]), ()  # as for `ha apply --merge FILE`
     if sum((yaml is not None, edit, xml is not None, bool(command))) != 1:
         raise click.UsageError("give exactly one of --file FILE, --cib FILE, --edit and COMMAND")
     warnings: list[str] = []
     if yaml is not None:
-        content = configuration.read(yaml)
+        content = configuration.read(yaml, merge=merge)
         made, found = (
             (changes.refresh(root, content), ()) if isinstance(content, Plan) else _plan_of_form(root, content, yaml)
         )
@@ -104,7 +110,14 @@ def _plan_of_form(
         return configuration.plan_form(root, content, nodes=[node_key(name) for name in new_nodes])
 
 
-@click.command(epilog=examples("ha apply cluster.yaml", "ha config export | sed s/10s/20s/ | ha apply --yes -"))
+@click.command(
+    epilog=examples(
+        "ha apply cluster.yaml",
+        "ha apply --merge database.yaml",
+        "ha config export | sed s/10s/20s/ | ha apply --yes -",
+    )
+)
+@applying.merge_option
 @applying.yes_option
 @click.option("--dry-run", is_flag=True, help="Print the plan and change nothing.")
 @click.option("--no-wait", is_flag=True, help="Do not wait for the outcome.")
@@ -116,6 +129,7 @@ def _plan_of_form(
 @click.argument("file", type=FILE)
 def apply(
     root: Root,
+    merge: bool,
     yes: bool,
     dry_run: bool,
     no_wait: bool,
@@ -126,9 +140,11 @@ def apply(
 ) -> None:
     """Make the sections of a YAML file the configuration, or apply a saved plan, and wait for the outcome.
 
-    Sections that the file omits stay as they are. Within a section that it has, what it lacks is deleted. The command
-    asks before it deletes anything or stops a resource. A saved plan counts as approved. Deleted and renamed
-    resources are stopped first, even with --no-wait.
+    Sections that the file omits stay as they are. Within a section that it has, what it lacks is deleted. With
+    --merge, each entry of the file is added or replaces the entry of that name, and all others stay.
+
+    The command asks before it deletes anything or stops a resource. A saved plan counts as approved. Deleted and
+    renamed resources are stopped first, even with --no-wait.
 
     New secrets reach the other nodes by ssh. Without ssh, first run the command with --secrets-only on every node.
 
@@ -145,7 +161,7 @@ def apply(
         mode = Mode(dry_run, not no_wait, parse_duration(timeout))
     if new_nodes and (secrets_only or not dry_run):
         raise UsageError("--new-node needs --dry-run, and excludes --secrets-only. ", "Add the node first")
-    content = configuration.read(file)
+    content = configuration.read(file, merge=merge)
     if (secrets_only or new_nodes) and not isinstance(content, Form):
         raise ClientError(Exit.DATA_ERROR, f"{file} is not YAML, which --secrets-only and --new-node need")
     if secrets_only and isinstance(content, Form):
@@ -153,7 +169,9 @@ def apply(
     elif not isinstance(content, Plan):
         made, warnings = _plan_of_form(root, content, file, new_nodes)
         terminal.warn(*warnings)
-        applying.carry_out(root, made, mode, approved=yes, again=lambda: _plan_of_form(root, content, file).plan)
+        applying.carry_out(
+            root, made, mode, approved=yes, again=lambda: _plan_of_form(root, content, file).plan, can_merge=not merge
+        )
     elif content.configuration:
         made = changes.refresh(root, content)
         approved = {(step.operation, step.resource) for step in content.interruptions}

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import click
 
+from ha.cli.ha.applying import merge_option
 from ha.cli.ha.conventions import examples, reading_verb
 from ha.cli.render import terminal
 from ha.cli.render.rehearsal import show_rehearsal
@@ -24,10 +25,11 @@ from ha.root import Root
 
 @click.command(epilog=examples("ha rehearse", "ha rehearse --lose 2", "ha rehearse --file cluster.yaml"))
 @click.option("--file", type=click.Path(path_type=Path), metavar="FILE", help="Rehearse this YAML or XML file.")
+@merge_option
 @click.option("--lose", type=click.IntRange(min=1), default=1, metavar="N", help="Lose each set of up to N nodes.")
 @click.option("--all", "everything", is_flag=True, help="List every case and every resource.")
 @reading_verb
-def rehearse(root: Root, file: Path | None, lose: int, everything: bool, as_json: bool) -> None:
+def rehearse(root: Root, file: Path | None, merge: bool, lose: int, everything: bool, as_json: bool) -> None:
     """Show what the loss of each node and the failure of each resource would do. Nothing is changed.
 
     A YAML file is applied to a copy of the cluster's CIB, and its `expect` lines are checked. Without a cluster, the
@@ -41,7 +43,9 @@ def rehearse(root: Root, file: Path | None, lose: int, everything: bool, as_json
        65  the file is malformed
        78  the file names an unknown node, resource or the like
     """
-    content = None if file is None else _content(file)
+    if merge and file is None:
+        raise click.UsageError("--merge needs a YAML file: give --file FILE")
+    content = None if file is None else _content(file, merge)
     try:
         with terminal.progress("rehearsing") as show:
             report = run.rehearse(
@@ -57,8 +61,8 @@ def rehearse(root: Root, file: Path | None, lose: int, everything: bool, as_json
         raise SystemExit(Exit.ERROR)
 
 
-def _content(file: Path) -> Form | bytes:
-    content = configuration.read(file)
+def _content(file: Path, merge: bool) -> Form | bytes:
+    content = configuration.read(file, merge=merge)
     if isinstance(content, Plan):
         raise ClientError(Exit.DATA_ERROR, f"{file} is a saved plan: expected a configuration in YAML or XML")
     return read_stream(io.BytesIO(content), str(file)) if isinstance(content, bytes) else content

@@ -12,6 +12,7 @@ member_order        keeps or questions an order that depends on the keys of a ma
 matching, updating  pair drafts with existing elements, and change those as little as possible
 checking            ids, references and grammar of the result
 preserved           what stays although the file lacks it
+partial             what stays if the file is merged entry by entry
 merging             form + CIB -> new configuration
 absent_nodes        skips the entries of nodes that the cluster does not have
 export              CIB -> form

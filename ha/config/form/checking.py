@@ -21,6 +21,7 @@ from ha.config.form.drafts import Draft
 from ha.config.form.fields import POINTERS, Element
 from ha.config.form.mistakes import Mistake, Place, quoted, suggestion
 from ha.config.form.preserved import RESOURCE_TAGS
+from ha.config.form.reading import Form
 from ha.config.name_lists import listed
 
 _KEYS = {
@@ -31,18 +32,19 @@ _KEYS = {
 """The YAML keys that replace XML terms in a message from the schema check."""
 
 
-def check(root: Element, old_root: Element, origins: Mapping[Element, Draft], source: str) -> Iterator[Mistake]:
+def check(root: Element, old_root: Element, origins: Mapping[Element, Draft], form: Form) -> Iterator[Mistake]:
     """Yield the mistakes in the <cib> `root`. `origins` has the draft of each element that came from the file."""
+    source = form.source
     elements = list(root.iter("*"))
     numbers = {element: number for number, element in enumerate(elements)}
     yield from _duplicates(root, old_root, elements, origins)
     missing = dangling(root, numbers.__getitem__)
     known = dangling(old_root) if missing else {}
     new = {key: refusal for key, refusal in missing.items() if key not in known}
-    if new:
+    if new and not form.is_partial:
         yield from _deletions(root, old_root, {wanted for _, wanted in new}, source)
     for (_, wanted), refusal in new.items():
-        yield _dangling(root, elements[refusal.line], wanted, origins, source)
+        yield _dangling(root, elements[refusal.line], wanted, origins, form)
     if old_root.get("validate-with") != "none":
         yield from _breach(root, origins, source)
     beyond_schema = guard.breaches(root, numbers.__getitem__)
@@ -60,7 +62,7 @@ def _deletions(root: Element, old_root: Element, missing: set[str], source: str)
         yield Mistake(
             Place(source),
             f"the file would delete {listed(deleted)}, because a section of the file replaces that of the cluster. ",
-            "To add a resource, add it to the output of 'ha config export', or run 'ha resource create NAME AGENT'",
+            "To keep what the file lacks, use 'ha apply --merge FILE'",
         )
 
 
@@ -90,15 +92,15 @@ def _duplicates(
             )
 
 
-def _dangling(root: Element, element: Element, wanted: str, origins: Mapping[Element, Draft], source: str) -> Mistake:
+def _dangling(root: Element, element: Element, wanted: str, origins: Mapping[Element, Draft], form: Form) -> Mistake:
     draft = origins.get(element)
     if draft is None:
         *_, entry, section, _, _ = [element, *element.iterancestors()]
-        return Mistake(
-            Place(source),
-            f"cannot delete {wanted}: {describe(entry)} refers to it, and the file does not change <{section.tag}>",
-            "add that section to the file, without the reference",
-        )
+        text = f"cannot delete {wanted}: {describe(entry)} refers to it, and the file does not change "
+        if form.is_partial:
+            return Mistake(Place(form.source), f"{text}that entry", "first change or delete the entry")
+        remedy = "add that section to the file, without the reference"
+        return Mistake(Place(form.source), f"{text}<{section.tag}>", remedy)
     name = next(name for name, value in reversed(draft.attributes.items()) if value == wanted)
     if name == "id-ref":
         noun, tags = "id", [element.tag]

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
+from lxml import etree
 from msgspec import Struct, field
 
 from ha.cib.language.characters import unusual_character_note
@@ -50,6 +51,8 @@ class Draft(Struct, eq=False):
     """For a group or <resources> whose mapping has `<<`: the names of its members as releases up to 0.2.0 read them."""
     is_order_by_keys: bool = False
     """For a group: its members are the keys of a mapping, which a tool may have sorted."""
+    is_stand_in: bool = False
+    """For a group, clone or bundle: a partial form does not have it, but replaces one of its members."""
     warnings: list[Mistake] = field(default_factory=list)
 
     def set(self, attribute: str, value: str, place: Place) -> None:
@@ -60,6 +63,12 @@ class Draft(Struct, eq=False):
         yield self
         for child in self.children:
             yield from child.walk()
+
+    def as_element(self) -> etree._Element:
+        """Return the draft as it is, without derived ids, for comparisons with existing elements."""
+        element = etree.Element(self.tag, self.attributes)
+        element.extend(child.as_element() for child in self.children)
+        return element
 
 
 class Remarks(Struct):

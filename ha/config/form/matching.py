@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Hashable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 
 from ha.cib.language.option_sets import BOOTSTRAP_SET
 from ha.cib.language.values import interval_ms
@@ -55,6 +55,18 @@ def match(drafts: Sequence[Draft], olds: Sequence[Element], given_ids: set[tuple
     for name, group in unnamed.items():
         pairs.update(_match_group(group, by_name.get(name, [])))
     return pairs
+
+
+def match_by_key(
+    drafts: Iterable[Draft], olds: Iterable[Element], key: Callable[[Element], Hashable]
+) -> dict[Draft, Element]:
+    """Pair drafts with elements that have the same key, and among several by content and then by position."""
+    groups: dict[Hashable, tuple[list[Draft], list[Element]]] = {}
+    for draft in drafts:
+        groups.setdefault(key(draft.as_element()), ([], []))[0].append(draft)
+    for old in olds:
+        groups.setdefault(key(old), ([], []))[1].append(old)
+    return dict(pair for group in groups.values() if group[0] for pair in _match_group(*group))
 
 
 def _name(tag: str, values: Mapping[str, str], children: Iterable[Draft | Element]) -> Hashable:

@@ -28,7 +28,9 @@ from ha.config.form.export import configuration_of
 from ha.config.form.fields import POINTERS, Element
 from ha.config.form.member_order import settle_order
 from ha.config.form.mistakes import MAX_MISTAKES, FormError, Mistake, Place, quoted
-from ha.config.form.preserved import RESOURCE_TAGS, is_temporary_constraint
+from ha.config.form.partial.resources import place_resources
+from ha.config.form.partial.sections import kept_elements
+from ha.config.form.preserved import CLONE_TAGS, RESOURCE_TAGS, is_temporary_constraint
 from ha.config.form.reading import Form, Node
 from ha.config.form.remote_nodes import is_connection_draft, take_connections
 from ha.config.form.resources import is_fence_device, read_fence_device, read_resource
@@ -41,7 +43,6 @@ from ha.runner import secrets
 __all__ = ["Expectation", "Merged", "Secret", "add", "merge"]
 
 _APPENDABLE = ("resources", "constraints", "fencing", "nodes", "alerts")
-_CLONES = ("clone", "master")
 
 
 class Merged(Struct, frozen=True):
@@ -77,6 +78,7 @@ class Merged(Struct, frozen=True):
 def merge(form: Form, cib: Element, advice: Catalog | None = None) -> Merged:
     """Return the configuration of `cib` with the sections of `form` in place of its own. Raises FormError.
 
+    A partial form replaces single entries instead.
     Without `advice`, agents need their full names, and no operations are added.
     """
     return _merge(form, cib, advice, is_adding=False)
@@ -102,30 +104,43 @@ def _merge(form: Form, cib: Element, catalog: Catalog | None, *, is_adding: bool
         drafts.pop("nodes", None)
     listed = {node_key(each.attributes["uname"]) for each in drafts["nodes"].children} if "nodes" in drafts else None
     new_nodes = _complete_nodes(drafts["nodes"], cib, _remote_names(drafts, old)) if "nodes" in drafts else {}
+    if "nodes" in drafts and not form.is_partial:
+        _add_unlisted_nodes(drafts["nodes"], old)
     if "resources" in drafts:
-        _raise_any(list(_complete_resources(drafts["resources"], old, catalog, _default_timeout_ms(drafts, old))))
-    kept = {tag: _kept(tag, draft, old, given, is_adding=is_adding) for tag, draft in drafts.items()}
-    _resolve_names(drafts, old, kept.get("resources"))
-    if is_adding and "resources" in drafts:
+        if form.is_partial:
+            _raise_any(list(place_resources(drafts["resources"], old)))
+        timeout_ms = _default_timeout_ms(drafts, old, is_partial=form.is_partial)
+        _raise_any(list(_complete_resources(drafts["resources"], old, catalog, timeout_ms)))
+
+    def kept_of(tag: str) -> Iterable[Element]:
+        if is_adding or tag not in drafts:
+            return old.iterfind(f"{tag}/*")
+        return kept_elements(tag, drafts, old) if form.is_partial else _kept(tag, drafts[tag], old, given)
+
+    kept_resources = list(kept_of("resources"))
+    _resolve_names(drafts, kept_resources)
+    kept = {*kept_resources, *(each for tag in drafts if tag != "resources" for each in kept_of(tag))}
+    if (is_adding or form.is_partial) and "resources" in drafts:
         for draft in (each for each in drafts["resources"].children if not is_connection_draft(each)):
             draft.is_ordered = True  # at the end, a fence device cannot shift the placement of other resources
 
-    warnings = [*_null_sections(form, old), *(settle_order(drafts["resources"], old) if "resources" in drafts else ())]
+    warnings = [] if form.is_partial else list(_null_sections(form, old))
+    warnings += settle_order(drafts["resources"], old) if "resources" in drafts else ()
     warnings += (warning for section in drafts.values() for each in section.walk() for warning in each.warnings)
     warnings += _blank_values(remarks.blanks.keys() - {each.place for each in warnings})
 
-    updater = Updater(old, drafts.values())
-    built = {tag: updater.section(draft, old.find(tag), kept[tag]) for tag, draft in drafts.items()}
+    updater = Updater(old, drafts.values(), kept)
+    built = {tag: updater.section(draft, old.find(tag)) for tag, draft in drafts.items()}
     _raise_any(updater.mistakes)
     configuration = etree.Element("configuration", attributes_of(old))
     configuration.extend([built.pop(each.tag) if each.tag in built else copy.deepcopy(each) for each in old])
     configuration.extend(built[tag] for tag in CIB_SECTIONS if len(built.get(tag, ())))
     _drop_orphaned_moves(configuration, old, updater.origins)
-    if listed is not None:
+    if listed is not None and not form.is_partial:
         _drop_orphaned_nodes(configuration, old, listed)
     root = as_cib(configuration, cib)
     guard.respell(root, cib)
-    _raise_any(list(islice(check(root, cib, updater.origins, form.source), MAX_MISTAKES)))
+    _raise_any(list(islice(check(root, cib, updater.origins, form), MAX_MISTAKES)))
     root.remove(configuration)
     by_id = _by_id(drafts, updater.origins)
     return Merged(
@@ -225,7 +240,7 @@ def _remote_names(drafts: Mapping[str, Draft], old: Element) -> set[str]:
 
 
 def _complete_nodes(nodes: Draft, cib: Element, remote_names: Collection[str]) -> dict[str, Place]:
-    """Give existing nodes their ids, and add those that the file lacks. Return the cluster nodes that are new."""
+    """Give existing nodes their ids. Return the cluster nodes that are new."""
     existing: dict[str, list[Element]] = {}
     for node in cib.iterfind("configuration/nodes/node"):
         existing.setdefault(node_key(node.get("uname", "")), []).append(node)
@@ -250,28 +265,35 @@ def _complete_nodes(nodes: Draft, cib: Element, remote_names: Collection[str]) -
             if draft.attributes.get("type") != "remote":
                 new[name] = draft.place
         seen.add(node_key(name))
-    unlisted = (node for others in existing.values() for node in others)
-    nodes.children.extend(Draft("node", nodes.place, attributes_of(node), is_ordered=False) for node in unlisted)
     return new
 
 
-def _default_timeout_ms(drafts: Mapping[str, Draft], old: Element) -> int:
+def _add_unlisted_nodes(nodes: Draft, old: Element) -> None:
+    """Add the nodes that the file lacks, without their settings."""
+    listed = {(each.attributes["id"], each.attributes["uname"]) for each in nodes.children}
+    unlisted = (each for each in old.iterfind("nodes/node") if (each.get("id"), each.get("uname")) not in listed)
+    nodes.children.extend(Draft("node", nodes.place, attributes_of(node), is_ordered=False) for node in unlisted)
+
+
+def _default_timeout_ms(drafts: Mapping[str, Draft], old: Element, *, is_partial: bool) -> int:
     """Return the timeout that the new configuration gives all operations, or 0 if it sets none."""
-    if "op_defaults" not in drafts:
-        values = unconditional_values(old.find("op_defaults"), "meta_attributes", References(old).resolve)
-        return interval_ms(values.get("timeout"))
-    sets = (each for each in drafts["op_defaults"].children if all(pair.tag == "nvpair" for pair in each.children))
-    pairs = (pair.attributes for each in sets for pair in each.children)
-    return min((interval_ms(pair.get("value")) for pair in pairs if pair.get("name") == "timeout"), default=0)
+    if "op_defaults" in drafts:
+        sets = (each for each in drafts["op_defaults"].children if all(pair.tag == "nvpair" for pair in each.children))
+        pairs = (pair.attributes for each in sets for pair in each.children)
+        timeouts = [interval_ms(pair.get("value")) for pair in pairs if pair.get("name") == "timeout"]
+        if timeouts or not is_partial:
+            return min(timeouts, default=0)
+    values = unconditional_values(old.find("op_defaults"), "meta_attributes", References(old).resolve)
+    return interval_ms(values.get("timeout"))
 
 
 def _complete_resources(resources: Draft, old: Element, catalog: Catalog | None, timeout_ms: int) -> Iterator[Mistake]:
     """Give clones their ids, and primitives their full agent names and their operations."""
     existing = {each.get("id"): each for each in old.iter(*RESOURCE_TAGS)}
-    for clone in (each for each in resources.children if each.tag in _CLONES and "id" not in each.attributes):
+    for clone in (each for each in resources.children if each.tag in CLONE_TAGS and "id" not in each.attributes):
         content_id = clone.children[-1].attributes["id"]
         parent = existing[content_id].getparent() if content_id in existing else None
-        known_id = parent.get("id") if parent is not None and parent.tag in _CLONES else None
+        known_id = parent.get("id") if parent is not None and parent.tag in CLONE_TAGS else None
         clone.attributes["id"] = known_id or derive_id(content_id, clone.tag)
     primitives = [each for each in _with_parents(resources) if each[0].tag in ("primitive", "template")]
     for draft, _ in primitives:
@@ -283,11 +305,9 @@ def _complete_resources(resources: Draft, old: Element, catalog: Catalog | None,
         complete_operations(draft, parents[1:], existing.get(draft.attributes["id"]), catalog, timeout_ms)
 
 
-def _kept(tag: str, draft: Draft, old: Element, given: Collection[str], *, is_adding: bool) -> set[Element]:
+def _kept(tag: str, draft: Draft, old: Element, given: Collection[str]) -> set[Element]:
     """Return the entries of an old section that stay although the file sets the section."""
     entries = old.findall(f"{tag}/*")
-    if is_adding:
-        return set(entries)
     listed = {each.attributes.get("id") for each in draft.walk() if each.tag != "resource_ref"}
     if tag == "constraints":
         return {each for each in entries if is_temporary_constraint(each) and each.get("id") not in listed}
@@ -302,17 +322,16 @@ def _is_resource_kept(resource: Element, given: Collection[str], listed: Collect
     return "resources" not in given
 
 
-def _resolve_names(drafts: Mapping[str, Draft], old: Element, kept_resources: Collection[Element] | None) -> None:
+def _resolve_names(drafts: Mapping[str, Draft], kept: Collection[Element]) -> None:
     """Replace the names in constraints, tags and templates by ids, and name the constraints after those.
 
     A key stands for its resource's `id`. In a constraint, a cloned resource stands for its clone.
     """
-    kept = old.findall("resources/*") if kept_resources is None else kept_resources
     resources = (
         [each for each in drafts["resources"].walk() if each.tag in RESOURCE_TAGS] if "resources" in drafts else []
     )
-    clones = {each.children[-1].attributes["id"]: each.attributes["id"] for each in resources if each.tag in _CLONES}
-    for clone in (each for each in kept if each.tag in _CLONES):
+    clones = {each.children[-1].attributes["id"]: each.attributes["id"] for each in resources if each.tag in CLONE_TAGS}
+    for clone in (each for each in kept if each.tag in CLONE_TAGS):
         clones.update((each.get("id", ""), clone.get("id", "")) for each in clone.iterchildren("primitive", "group"))
     ids = {derive_id(content, "clone"): clone for content, clone in clones.items()}
     ids.update((each.name, each.attributes["id"]) for each in resources if each.name is not None)

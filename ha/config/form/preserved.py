@@ -11,6 +11,7 @@ from ha.cib.language.options import REFRESH_STAMP, ClusterOptions
 _STAMPS = frozenset((ClusterOptions.dc_version.name, ClusterOptions.cluster_infrastructure.name, REFRESH_STAMP))
 """Cluster options that record facts and configure nothing. An export leaves them out, as they would go stale."""
 RESOURCE_TAGS = ("primitive", "template", "group", "clone", "master", "bundle")
+CLONE_TAGS = ("clone", "master")
 
 _OPTIONS = {
     *ClusterOptions.cluster_name.names, *ClusterOptions.have_watchdog.names, *ClusterOptions.maintenance_mode.names,

@@ -67,6 +67,8 @@ class Form(Struct, frozen=True):
     is_remote: bool = False
     """True if the form came over HTTP. Masks then stand for stored secrets, and local files and variables are refused.
     """
+    is_partial: bool = False
+    """True if each entry is added or replaces the one of its name. Otherwise each section replaces the cluster's."""
 
 
 def read_form(data: bytes, source: str) -> Form:

@@ -43,9 +43,13 @@ _Entry = Draft | Element
 
 
 class Updater:
-    """Builds the sections of one configuration. Afterwards, `origins` has the draft of each element that it built."""
+    """Builds the sections of one configuration. Afterwards, `origins` has the draft of each element that it built.
 
-    def __init__(self, old: Element, sections: Iterable[Draft]) -> None:
+    The elements `kept`, at any depth of the old configuration, stay as they are wherever their parent does.
+    """
+
+    def __init__(self, old: Element, sections: Iterable[Draft], kept: Collection[Element]) -> None:
+        self._kept = kept
         self.origins: dict[Element, Draft] = {}
         self.mistakes: list[Mistake] = []
         drafts = [draft for section in sections for draft in section.walk()]
@@ -56,10 +60,10 @@ class Updater:
             etree.SubElement(taken, "id", id=identity)
         self._ids = FreeIds(taken)
 
-    def section(self, draft: Draft, old: Element | None, kept: Collection[Element]) -> Element:
-        """Return a new section. The children `kept` of the old one stay as they are."""
+    def section(self, draft: Draft, old: Element | None) -> Element:
+        """Return the section that replaces `old`."""
         section = etree.Element(draft.tag, {} if old is None else attributes_of(old))
-        self._add_children(section, draft, old, "", kept)
+        self._add_children(section, draft, old, "", ())
         return section
 
     def _build(self, parent: Element, draft: Draft, old: Element | None, stem: str, kept: Collection[Element]) -> None:
@@ -106,6 +110,7 @@ class Updater:
             for child in draft.children:
                 self._build(element, child, None, stem, ())
             return
+        kept = {each for each in old if each in kept or each in self._kept}
         pairs = match(draft.children, [each for each in old.iterchildren("*") if each not in kept], self._given_ids)
         drafts = {each: matched for matched, each in pairs.items()}
         preserved = set(_preserved_pairs(draft, old))

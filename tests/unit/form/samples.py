@@ -7,6 +7,7 @@ from textwrap import dedent
 
 import pytest
 from lxml import etree
+from msgspec.structs import replace
 
 from ha.cib.language.parse import parse
 from ha.config.agents import Agent, Catalog
@@ -48,14 +49,15 @@ def cib_of(sections=""):
     )
 
 
-def merged(text, cib=None):
-    return merge(read_form(dedent(text).encode(), "c.yaml"), cib_of() if cib is None else cib, Catalog(_Agents()))
+def merged(text, cib=None, *, is_partial=False):
+    form = replace(read_form(dedent(text).encode(), "c.yaml"), is_partial=is_partial)
+    return merge(form, cib_of() if cib is None else cib, Catalog(_Agents()))
 
 
-def applied(text, cib=None):
+def applied(text, cib=None, *, is_partial=False):
     """Return a copy of the CIB with the YAML text applied."""
     result = cib_of() if cib is None else copy.deepcopy(cib)
-    result.replace(result[0], merged(text, cib).configuration)
+    result.replace(result[0], merged(text, cib, is_partial=is_partial).configuration)
     return result
 
 
