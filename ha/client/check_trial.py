@@ -119,8 +119,7 @@ def _ask(root: Root, wanted: Mapping[str, Sequence[ChangedCheck]]) -> dict[str, 
 
 
 def _trial(changed: ChangedCheck, node: str) -> CheckTrial:
-    values = {changed.check.kind: changed.check.target, "timeout": f"{changed.check.timeout_ms}ms"}
-    return CheckTrial(changed.resource, values, is_examination=node not in changed.running_on)
+    return CheckTrial(changed.resource, changed.check.values(), is_examination=node not in changed.running_on)
 
 
 def report_of(tried: Iterable[Tried]) -> CheckReport:

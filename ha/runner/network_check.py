@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The program for one attempt of an HTTP or TCP check: `network_check.py http|tcp TIMEOUT_MS`.
+"""The program for one attempt of an HTTP or TCP check: `network_check.py http|tcp TIMEOUT_MS [HOST [STATUS...]]`.
 
 It reads the URL or HOST:PORT from standard input, because a command line would show credentials to every user. It exits
 with 0, or prints the reason and exits with 1. At the timeout SIGALRM ends it, even during name resolution.
@@ -29,30 +29,49 @@ def _connect(address: SplitResult, timeout_ms: int) -> str:
     return ""
 
 
-def _fetch(url: SplitResult, timeout_ms: int) -> str:
-    """Send a GET request, and return what is wrong with the answer, or "". Raises OSError."""
+def _fetch(url: SplitResult, timeout_ms: int, host: str = "", *statuses: str) -> str:
+    """Send a GET request, and return what is wrong with the answer, or "". Raises OSError.
+
+    `host` replaces the URL's host in the request and in TLS, but not as the address.
+    """
     import base64
     import http.client
     import ssl
 
-    host = url.hostname or ""
+    class FinalAnswer(http.client.HTTPResponse):
+        def begin(self) -> None:
+            """Skip interim answers, such as 103 Early Hints. The base class skips only 100 Continue."""
+            super().begin()
+            while self.status < 200:
+                self.headers = None  # type: ignore[assignment]
+                super().begin()
+
+    address, context = url.hostname or "", None
     if url.scheme == "https":
         # No certificate names 127.0.0.1, and an expired one would stop the service on every node.
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-        connection: http.client.HTTPConnection = http.client.HTTPSConnection(host, url.port or 443, context=context)
+        connection: http.client.HTTPConnection = http.client.HTTPSConnection(address, url.port or 443, context=context)
     else:
-        connection = http.client.HTTPConnection(host, url.port or 80)
+        connection = http.client.HTTPConnection(address, url.port or 80)
+    connection.response_class = FinalAnswer
     headers = {"User-Agent": "heartbeat-check", "Accept": "*/*", "Connection": "close"}
+    if host:
+        headers["Host"] = host
     if url.username is not None:
         account = unquote_to_bytes(f"{url.username}:{url.password or ''}")
         headers["Authorization"] = f"Basic {base64.b64encode(account).decode()}"
     path = (url.path or "/") + (f"?{url.query}" if url.query else "")
     _start_timer(timeout_ms)  # after the imports, which are slow on a busy node
     try:
+        if host and context:
+            plain = socket.create_connection((address, connection.port))
+            connection.sock = context.wrap_socket(plain, server_hostname=host.partition(":")[0].rstrip("."))
         connection.request("GET", quote(path, _URL_PUNCTUATION), headers=headers)
         answer = connection.getresponse()
-        if not 200 <= answer.status < 400:
+        if statuses and str(answer.status) not in statuses:
+            return f"HTTP status {answer.status}, expected {' or '.join(statuses)}"
+        if not statuses and answer.status >= 400:
             return f"HTTP status {answer.status}"
         answer.read(MAX_BODY_BYTES)
     except http.client.RemoteDisconnected:
@@ -64,9 +83,11 @@ def _fetch(url: SplitResult, timeout_ms: int) -> str:
 
 def main() -> int:
     kind, timeout_ms, target = sys.argv[1], int(sys.argv[2]), sys.stdin.buffer.read().decode()
-    attempt, url = (_fetch, target) if kind == "http" else (_connect, f"//{target}")
     try:
-        failure = attempt(urlsplit(url), timeout_ms)
+        if kind == "http":
+            failure = _fetch(urlsplit(target), timeout_ms, *sys.argv[3:])
+        else:
+            failure = _connect(urlsplit(f"//{target}"), timeout_ms)
     except OSError as error:
         failure = error.strerror or str(error)
     except UnicodeError:

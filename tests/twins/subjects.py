@@ -32,6 +32,7 @@ SUBJECTS = SETTINGS | CTS_TESTS | CHAPTERS
 _WITHOUT_SCENARIO = {
     "an extension that Pacemaker lacks": (
         "check-command", "check-failures", "check-http", "check-tcp", "check-timeout", "on-fail-when-enabled", "trial",
+        "check-host", "check-status", "tolerate-timeouts",
         "cpu-quota", "enforce-ticket-expiry", "fence-absent-peer", "fencing-disarmed-until", "fencing-drill-interval",
         "fencing-mass-hold", "fencing-mass-limit", "kill-if-stop-fails", "memory-max", "takeover-grace", "tasks-max",
         "detect-power-off", "preflight-command", "preflight-same", "preflight-timeout", "resource-drill-interval",

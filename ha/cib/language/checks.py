@@ -4,12 +4,16 @@
 The scheduler reads the meta attributes of a primitive and its template. It gives a valid check to the start and to each
 recurring monitor, as one meta attribute of the operation. A monitor's op-digest covers that attribute, so a changed
 check replaces the monitor and leaves the resource running.
+
+Release 0.3.0 would run a check without its host and statuses, and so fail a healthy service. Such a check travels in an
+attribute that this release does not read.
 """
 
 from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from itertools import chain
 from urllib.parse import SplitResult, urlsplit
 
 from msgspec import Struct
@@ -18,10 +22,14 @@ from ha.cib.language.values import exact_milliseconds
 from ha.masking import mask
 
 KINDS = ("http", "tcp", "command")
-ATTRIBUTES = {key: f"check-{key}" for key in (*KINDS, "timeout", "failures")}
+HTTP_KEYS = ("host", "status")
+ATTRIBUTES = {key: f"check-{key}" for key in (*KINDS, *HTTP_KEYS, "timeout", "failures")}
 """The meta attribute for each key of `check` in YAML."""
 IN_OPERATION = "ha_check"
 """The meta attribute of an operation that holds the encoded check."""
+IN_OPERATION_WITH_HTTP_KEYS = "ha_http_check"
+"""It takes the place of IN_OPERATION for a check with one of HTTP_KEYS."""
+CARRIERS = (IN_OPERATION, IN_OPERATION_WITH_HTTP_KEYS)
 DEFAULT_TIMEOUT_MS = 5_000
 DEFAULT_FAILURES = 3
 MAX_TIMEOUT_MS = 3_600_000
@@ -30,6 +38,8 @@ _EXPECTED = {
     "http": "a URL such as http://127.0.0.1:8080/ready",
     "tcp": "a host and a port, such as 127.0.0.1:5432 or [::1]:5432",
     "command": "the name of an executable in /etc/ha.d/check.d, without a path or arguments",
+    "host": "a host name in ASCII, with or without a port, such as shop.example.org",
+    "status": "HTTP statuses from 200 to 599, such as 200,401",
     "timeout": "a duration from 1ms to 1h, such as 2s",
     "failures": "a whole number from 1 to 999999",
 }
@@ -50,6 +60,22 @@ class Check(Struct, frozen=True):
     """The URL, the host and port, or the name of the command."""
     timeout_ms: int = DEFAULT_TIMEOUT_MS
     failures: int = DEFAULT_FAILURES
+    host: str = ""
+    """The name for the Host header and for TLS, in place of the URL's."""
+    statuses: tuple[int, ...] = ()
+    """The HTTP statuses that pass, in ascending order. Without any, those from 200 to 399 do."""
+
+    @property
+    def has_http_keys(self) -> bool:
+        return bool(self.host or self.statuses)
+
+    def values(self) -> dict[str, str]:
+        """Return the values from which `check_from` makes this check."""
+        values = {
+            self.kind: self.target, "timeout": f"{self.timeout_ms}ms", "failures": str(self.failures),
+            "host": self.host, "status": ",".join(map(str, self.statuses)),
+        }  # fmt: skip
+        return {key: value for key, value in values.items() if value}
 
     def __str__(self) -> str:
         """Return the check's name in messages. It lacks the account and query of a URL, and a token in its path."""
@@ -78,11 +104,20 @@ def check_from(values: Mapping[str, str]) -> Check:
     for key, value in values.items():
         if key not in ATTRIBUTES:
             raise CheckError(key, f"a check has no key {key[:100]!r}")
+        if key in HTTP_KEYS and kinds != ["http"]:
+            raise CheckError(key, f"{ATTRIBUTES[key]} belongs to an HTTP check, but this one has {kinds[0]}")
         if not _is_valid(key, value):
             shown = "" if _may_have_secret(value) else f" {value[:100]!r}"
             raise CheckError(key, f"invalid {ATTRIBUTES[key]}{shown}: expected {_EXPECTED[key]}")
     timeout_ms = exact_milliseconds(values.get("timeout", "")) or DEFAULT_TIMEOUT_MS
-    return Check(kinds[0], values[kinds[0]], timeout_ms, int(values.get("failures", DEFAULT_FAILURES)))
+    failures = int(values.get("failures", DEFAULT_FAILURES))
+    statuses = tuple(sorted(set(map(int, status_words(values.get("status", ""))))))
+    return Check(kinds[0], values[kinds[0]], timeout_ms, failures, values.get("host", ""), statuses)
+
+
+def status_words(text: str) -> list[str]:
+    """Return the items of a list of statuses, which commas or spaces separate."""
+    return re.findall("[^, ]+", text)
 
 
 def _may_have_secret(value: str) -> bool:
@@ -100,6 +135,12 @@ def _is_valid(key: str, value: str) -> bool:
             return url is not None and url.port is not None and url.netloc == value and "@" not in value
         case "command":
             return re.fullmatch(r"[A-Za-z0-9_][A-Za-z0-9_.+-]{0,127}", value) is not None
+        case "host":
+            name = re.fullmatch(r"(?=[^:]{1,253}(?::|$))(?:[\w-]{1,63}\.)*[\w-]{1,63}\.?(:[0-9]+)?", value, re.ASCII)
+            return name is not None and _with_host(f"//{value}") is not None
+        case "status":
+            words = status_words(value)
+            return bool(words) and all(re.fullmatch("[2-5][0-9][0-9]", word) for word in words)
         case "timeout":
             return 0 < (exact_milliseconds(value) or 0) <= MAX_TIMEOUT_MS
         case _:
@@ -129,7 +170,15 @@ def for_operation(resource_meta: Mapping[str, str]) -> dict[str, str]:
         check = read_check(resource_meta)
     except CheckError:
         return {}  # `ha config check` and `ha status` report it
-    return {} if check is None else {IN_OPERATION: f"{check.kind} {check.target} {check.timeout_ms}ms {check.failures}"}
+    if check is None:
+        return {}
+    if check.has_http_keys:
+        return {IN_OPERATION_WITH_HTTP_KEYS: " ".join(chain.from_iterable(check.values().items()))}
+    return {IN_OPERATION: f"{check.kind} {check.target} {check.timeout_ms}ms {check.failures}"}
+
+
+def is_in_operation(operation_meta: Mapping[str, str]) -> bool:
+    return not operation_meta.keys().isdisjoint(CARRIERS)
 
 
 def of_operation(operation_meta: Mapping[str, str]) -> Check | None:
@@ -137,6 +186,9 @@ def of_operation(operation_meta: Mapping[str, str]) -> Check | None:
 
     Raises CheckError, because an operator can also write the meta attributes of an operation.
     """
+    if IN_OPERATION_WITH_HTTP_KEYS in operation_meta:
+        words = operation_meta[IN_OPERATION_WITH_HTTP_KEYS].split(" ")
+        return check_from(dict(zip(words[::2], words[1::2], strict=False)))
     if IN_OPERATION not in operation_meta:
         return None
     kind, *values = operation_meta[IN_OPERATION].split(" ")

@@ -3,7 +3,7 @@
 
 The controller records up to three with each result, and the scheduler computes them again from the configuration:
 
-    op-digest           all parameters, and the timeout and the check of a recurring operation
+    op-digest           all parameters, and the timeout, check and tolerate-timeouts of a recurring operation
     op-restart-digest   only the parameters listed in op-force-restart: those that the agent declares and cannot reload
     op-secure-digest    all parameters except those listed in op-secure-params
 
@@ -19,12 +19,14 @@ from collections.abc import Callable, Iterable, Mapping
 from functools import lru_cache
 from hashlib import md5
 
-from ha.cib.language.checks import IN_OPERATION
+from ha.cib.language import checks, tolerance
 from ha.cib.language.values import MEMO_SIZE, integer
 
 META_PREFIX = "CRM_meta_"
 TIMEOUT = "CRM_meta_timeout"
-CHECK = META_PREFIX + IN_OPERATION
+CHECKS = tuple(META_PREFIX + name for name in checks.CARRIERS)
+_OF_RECURRING = {name: META_PREFIX + name for name in ("timeout", *checks.CARRIERS, tolerance.IN_OPERATION)}
+"""The meta-attributes that the op-digest of a recurring operation covers, with their names as parameters."""
 _BOOKKEEPING = frozenset(("id", "crm_feature_set", "op-digest", "on_node", "on_node_uuid", "pcmk_external_ip"))
 _MARKUP = {ord("&"): "&amp;", ord("<"): "&lt;", ord(">"): "&gt;", ord('"'): "&quot;"}
 _ESCAPES = {**_MARKUP, **{code: f"&#x{code:02X};" for code in (*range(32), 127)}}
@@ -55,25 +57,24 @@ def _md5_of_element(parameters: Mapping[str, str], escape: Callable[[str], str])
 
 
 def digested_parameters(
-    parameters: Mapping[str, str], interval_ms: int = 0, timeout: str | None = None, check: str | None = None
+    parameters: Mapping[str, str], interval_ms: int = 0, meta: Mapping[str, str] | None = None
 ) -> dict[str, str]:
-    """Return what op-digest covers: of the meta-attributes, only a recurring operation's timeout and check."""
+    """Return what op-digest covers: the parameters, and a few meta-attributes of a recurring operation."""
     kept = {
         name: value
         for name, value in parameters.items()
         if name not in _BOOKKEEPING and not name.startswith(META_PREFIX)
     }
-    if interval_ms > 0 and timeout is not None:
-        kept[TIMEOUT] = timeout
-    if interval_ms > 0 and check is not None:
-        kept[CHECK] = check
+    if interval_ms > 0 and meta:
+        kept.update((key, meta[name]) for name, key in _OF_RECURRING.items() if name in meta)
     return kept
 
 
 def digested_attributes(attributes: Mapping[str, str]) -> dict[str, str]:
     """Return what op-digest covers of an action whose parameters and meta-attributes are in one mapping."""
     interval_ms = integer(attributes.get("CRM_meta_interval")) or 0
-    return digested_parameters(attributes, interval_ms, attributes.get(TIMEOUT), attributes.get(CHECK))
+    meta = {name: attributes[key] for name, key in _OF_RECURRING.items() if key in attributes} if interval_ms else None
+    return digested_parameters(attributes, interval_ms, meta)
 
 
 def restart_parameters(digested: Mapping[str, str], force_restart: str | None) -> dict[str, str]:
@@ -85,8 +86,8 @@ def restart_parameters(digested: Mapping[str, str], force_restart: str | None) -
 
 
 def public_parameters(digested: Mapping[str, str], secure_params: str) -> dict[str, str]:
-    """Return what op-secure-digest covers, given the text of op-secure-params. The timeout and check never count."""
-    private = {*secure_params.split(" "), TIMEOUT, CHECK}
+    """Return what op-secure-digest covers, given the text of op-secure-params. Meta-attributes never count."""
+    private = {*secure_params.split(" "), *_OF_RECURRING.values()}
     return {name: value for name, value in digested.items() if name not in private}
 
 

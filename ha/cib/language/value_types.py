@@ -12,7 +12,7 @@ import re
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
-from ha.cib.language import dates, scores, values
+from ha.cib.language import dates, scores, tolerance, values
 
 
 class ValueType(NamedTuple):
@@ -92,6 +92,7 @@ OPERATION: Mapping[str, ValueType] = {
     **_all(DURATION, "interval start-delay timeout"),
     **_all(BOOLEAN, "allow-migrate enabled kill-if-stop-fails record-pending"),
     "interval-origin": DATE,
+    tolerance.NAME: ValueType(tolerance.EXPECTED, tolerance.is_valid),
 }
 
 FENCE_ACTIONS = ("reboot", "off", "on", "list", "monitor", "status")

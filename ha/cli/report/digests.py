@@ -18,7 +18,7 @@ from lxml import etree
 from lxml.etree import _Element as Element
 
 from ha.cib.language.checks import ATTRIBUTES
-from ha.cib.language.digests import CHECK, matches, operation_digest, public_parameters, restart_parameters
+from ha.cib.language.digests import CHECKS, matches, operation_digest, public_parameters, restart_parameters
 from ha.cib.language.history import digested_task
 from ha.cib.language.values import integer
 from ha.pe.core.configuration.digests import calculate
@@ -98,8 +98,8 @@ class Digests:
     def _store(self, digest: str, parameters: Mapping[str, str], masks: Masks) -> None:
         if matches(digest, parameters):
             shown = {name: masks.get((name, value), value) for name, value in parameters.items()}
-            if CHECK in shown:
-                shown[CHECK] = " ".join(masks.get((ATTRIBUTES["http"], word), word) for word in shown[CHECK].split(" "))
+            for name in shown.keys() & CHECKS:
+                shown[name] = " ".join(masks.get((ATTRIBUTES["http"], word), word) for word in shown[name].split(" "))
             self._replacements[digest] = operation_digest(shown)
 
 

@@ -13,6 +13,7 @@ from collections.abc import Mapping, Sequence
 from lxml import etree
 from lxml.etree import _Element as Element
 
+from ha.cib.language import tolerance
 from ha.cib.language.values import interval_ms
 from ha.cib.model.upgrade import FreeIds
 from ha.client.editing.definitions import Value, as_text, with_added
@@ -159,7 +160,7 @@ def _change_selected(operations: Operations, selector: str, values: Mapping[str,
         raise ClientError(Exit.USAGE, f"the operation {selector} cannot be both removed and changed")
     selected = selected or [operations.add(model)]
     for key, value in values.items():
-        kind, _, name = key.partition(".")
+        kind, name = _place_of(key)
         if value is None:
             if not sum(_unset(each, key) for each in selected):
                 raise ClientError(Exit.NO_SUCH_OBJECT, f"{selector}.{key} of {operations.name} is not set")
@@ -171,9 +172,15 @@ def _change_selected(operations: Operations, selector: str, values: Mapping[str,
                 each.set(key, model.get(key, value))
 
 
+def _place_of(key: str) -> tuple[str, str]:
+    """Return "params" or "meta" and the name in that set, for a key that is stored in one."""
+    kind, _, name = key.partition(".")
+    return ("meta", key) if key == tolerance.NAME else (kind, name)
+
+
 def _unset(operation: Element, key: str) -> bool:
     """Remove a key, or for the key "" the operation. Return False if there is no such key."""
-    kind, _, name = key.partition(".")
+    kind, name = _place_of(key)
     if key == "interval":
         raise ClientError(
             Exit.USAGE, "an operation needs an interval", "to remove the operation, name it without a key"

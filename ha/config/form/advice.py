@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
+from ha.cib.language import tolerance
 from ha.cib.language.values import interval_ms, is_true
 from ha.cib.schema.attribute_types import attribute_type
 from ha.config.agents import Action, Agent, AgentError, Catalog
@@ -100,8 +101,12 @@ def _ops(draft: Draft) -> list[Draft]:
 
 
 def _has_flag(resource: Draft, name: str) -> bool:
-    pairs = (pair.attributes for each in resource.children if each.tag == "meta_attributes" for pair in each.children)
+    pairs = (pair.attributes for pair in _meta_pairs(resource))
     return any(pair.get("name") == name and is_true(pair.get("value")) for pair in pairs)
+
+
+def _meta_pairs(holder: Draft) -> list[Draft]:
+    return [pair for each in holder.children if each.tag == "meta_attributes" for pair in each.children]
 
 
 def _actions(catalog: Catalog, agent: Agent, old: Element | None) -> list[Action]:
@@ -143,6 +148,9 @@ def _promoted_monitor(monitor: Draft, actions: Sequence[Action]) -> Draft:
     """Return a monitor for the promoted role, which `monitor` does not cover. The two need different intervals."""
     promoted = op_draft(monitor.place, {**monitor.attributes, "role": "Promoted"})
     promoted.attributes.pop("id", None)
+    for pair in (each for each in _meta_pairs(monitor) if each.attributes.get("name") == tolerance.NAME):
+        own = replace(pair, attributes={key: value for key, value in pair.attributes.items() if key != "id"})
+        promoted.children = [Draft("meta_attributes", pair.place, children=[own], id_words=("meta",))]
     other_ms = interval_ms(monitor.attributes["interval"])
     interval = _advised(actions, promoted).interval
     if interval_ms(interval) in (0, other_ms):

@@ -119,11 +119,12 @@ def text_pair(name: str, value: str, item: Item) -> Draft:
 def add_meta_pairs(
     entries: Mapping[str, Item], key: str, names: Iterable[str], pairs: list[Draft], resource: Draft
 ) -> None:
-    """Add the pairs of the short form `key` to a resource's meta attributes, which must have none of its `names`."""
+    """Add the pairs of the short form `key` to the meta attributes, which must have none of its `names`."""
     sets = [child for child in resource.children if child.tag == "meta_attributes"]
     present = {pair.attributes.get("name") for each in sets for pair in each.children}
     if twice := [name for name in names if name in present]:
-        entries[key].complain(f"a resource has either '{key}' or the meta attribute {twice[0]}")
+        holder = "an operation" if resource.tag == "op" else "a resource"
+        entries[key].complain(f"{holder} has either '{key}' or the meta attribute {twice[0]}")
     if sets and not ("meta" in entries and isinstance(entries["meta"].value, list)):
         sets[0].children += pairs
     else:

@@ -1,16 +1,17 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The keys `check`, `preflight` and `requires-link` of a resource, which are short forms of its meta attributes."""
+"""Short forms of meta attributes: `check`, `preflight`, `requires-link`, and an operation's `tolerate-timeouts`."""
 
 from __future__ import annotations
 
 import shlex
 from collections.abc import Callable, Mapping
 
-from ha.cib.language import checks, preflight
+from ha.cib.language import checks, preflight, tolerance
 from ha.cib.language.required_links import REQUIRES_LINK
 from ha.config.form.attribute_sets import add_meta_pairs, text_pair
 from ha.config.form.drafts import Draft, Item
 from ha.config.form.fields import TEXT, Data, Element, Field, JsonSchema, Usage, one_or_many, record_of
+from ha.config.form.mistakes import quoted
 
 
 class _MetaField(Field):
@@ -69,6 +70,8 @@ class _MetaField(Field):
 
 
 class CheckField(_MetaField):
+    """The key `status` takes a list."""
+
     def __init__(self) -> None:
         super().__init__("check", checks.ATTRIBUTES, checks.check_from)
 
@@ -77,7 +80,17 @@ class CheckField(_MetaField):
             {"type": "object", "required": [kind], "properties": {kind: {"not": {"type": "null"}}}}
             for kind in checks.KINDS
         ]
-        return {"check": record_of(dict.fromkeys(self._names, TEXT)) | {"oneOf": [*kinds, {"type": "null"}]}}
+        keys = {**dict.fromkeys(self._names, TEXT), "status": one_or_many(TEXT)}
+        return {"check": record_of(keys) | {"oneOf": [*kinds, {"type": "null"}]}}
+
+    def _text(self, key: str, item: Item) -> str | None:
+        if key == "status" and isinstance(item.value, list):
+            return ",".join(each.text() for each in item.items())
+        return super()._text(key, item)
+
+    def _short_form(self, values: Mapping[str, str]) -> Data | None:
+        words = checks.status_words(values.get("status", ""))
+        return {**values, "status": words} if words and ",".join(words) == values["status"] else dict(values)
 
 
 class PreflightField(_MetaField):
@@ -101,20 +114,49 @@ class PreflightField(_MetaField):
         return {**values, "same": paths} if paths else dict(values)
 
 
-class LinkField(Field):
-    """The key `requires-link`. It must follow the field `meta`, and its value is validated as a meta attribute."""
+class _SingleMetaField(Field):
+    """A key that stands for the meta attribute of its name. It must follow the field `meta`."""
 
-    keys = (REQUIRES_LINK,)
     holds_text = True
 
+    def __init__(self, name: str) -> None:
+        self.keys, self._name = (name,), name
+
     def read(self, entries: Mapping[str, Item], draft: Draft) -> None:
-        if item := entries.get(REQUIRES_LINK):
-            add_meta_pairs(entries, REQUIRES_LINK, self.keys, [text_pair(REQUIRES_LINK, item.text(), item)], draft)
+        if item := entries.get(self._name):
+            add_meta_pairs(entries, self._name, self.keys, [text_pair(self._name, self._text(item), item)], draft)
 
     def export(self, element: Element, usage: Usage, data: Data) -> None:
-        """Move the value out of `meta`. It stays there if it is empty, or has a rule or a reference."""
+        """Move the value out of `meta`. It stays there if it does not fit the key, or has a rule or a reference."""
         meta = data.get("meta")
-        if isinstance(meta, dict) and isinstance(meta.get(REQUIRES_LINK), str) and meta[REQUIRES_LINK]:
-            data[REQUIRES_LINK] = meta.pop(REQUIRES_LINK)
+        if isinstance(meta, dict) and isinstance(meta.get(self._name), str) and self._fits(meta[self._name]):
+            data[self._name] = meta.pop(self._name)
             if not meta:
                 del data["meta"]
+
+    def _text(self, item: Item) -> str:
+        return item.text()
+
+    def _fits(self, text: str) -> bool:
+        return bool(text)
+
+
+class LinkField(_SingleMetaField):
+    """The value of `requires-link` is validated as a meta attribute."""
+
+    def __init__(self) -> None:
+        super().__init__(REQUIRES_LINK)
+
+
+class ToleranceField(_SingleMetaField):
+    def __init__(self) -> None:
+        super().__init__(tolerance.NAME)
+
+    def _text(self, item: Item) -> str:
+        count, text = item.mistake_count, item.text()
+        if item.mistake_count == count and not self._fits(text):
+            item.complain(f"invalid value {quoted(text)}: expected {tolerance.EXPECTED}")
+        return text
+
+    def _fits(self, text: str) -> bool:
+        return tolerance.is_valid(text)

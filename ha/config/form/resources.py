@@ -37,7 +37,7 @@ from ha.config.form.fields import (
     read_flag,
     record_of,
 )
-from ha.config.form.meta_fields import CheckField, LinkField, PreflightField
+from ha.config.form.meta_fields import CheckField, LinkField, PreflightField, ToleranceField
 from ha.config.form.mistakes import Mistake, Place, quoted
 
 FENCE_CLASS = "stonith"
@@ -92,7 +92,7 @@ class _Agent(Field):
 _OP = Kind(
     "op", Id(), *attributes("id-ref name"), Interval(),
     *attributes("timeout role on-fail start-delay interval-origin enabled record-pending requires prereq description"),
-    PARAMS, META, is_ordered=False,
+    PARAMS, META, ToleranceField(), is_ordered=False,
 )  # fmt: skip
 _BLOCK = Kind("operations", Id(), Attribute("id-ref"), Children("operations", _OP))
 

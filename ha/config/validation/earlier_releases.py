@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from ha.cib.language import checks, preflight
+from ha.cib.language import checks, preflight, tolerance
 from ha.cib.language.options import ClusterOptions
 from ha.config.validation.finding import Finding
 
@@ -19,7 +19,7 @@ LATER_NAMES = frozenset({
     *checks.ATTRIBUTES.values(), "description", "detect-power-off", "on-fail-when-enabled", "trial",
     "crmd-finalization-timeout", "crmd-integration-timeout", "fence-absent-peer", "fencing-max-attempts",
     "fencing-reaction", "fencing-watchdog-timeout", *preflight.ATTRIBUTES.values(),
-    ClusterOptions.resource_drill_interval_ms.name,
+    ClusterOptions.resource_drill_interval_ms.name, tolerance.NAME,
     "requires-link",
 })  # fmt: skip
 """The options and meta attributes that release 0.2.0 did not know, or as `description`, not everywhere."""

@@ -10,7 +10,6 @@ import re
 from collections.abc import Collection, Iterable, Mapping
 
 from ha.cib.language.characters import NOT_XML
-from ha.cib.language.checks import IN_OPERATION
 from ha.cib.language.digests import (
     digested_parameters,
     name_list,
@@ -308,8 +307,7 @@ def _attributes(result: OperationResult, node: str, metadata: AgentTraits | None
 
 
 def _digested(operation: RunOperation | OperationResult) -> dict[str, str]:
-    meta = operation.meta
-    return digested_parameters(operation.parameters, operation.interval_ms, meta.get("timeout"), meta.get(IN_OPERATION))
+    return digested_parameters(operation.parameters, operation.interval_ms, operation.meta)
 
 
 def _migration(operation: str, meta: Mapping[str, str]) -> dict[str, str]:

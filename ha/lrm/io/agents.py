@@ -13,7 +13,7 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from ha.cib.io.read_once import newest_xml
-from ha.cib.language.checks import IN_OPERATION
+from ha.cib.language.checks import is_in_operation
 from ha.cib.model.stop_chain import StopOrder, stop_order
 from ha.lrm.io.agent_secrets import AgentSecrets
 from ha.lrm.io.alerts import ALERT_JOB_PREFIX, alert_job, output_secrets
@@ -271,7 +271,7 @@ class AgentAdapter:
         A start with a check leaves a job in the spool that no runner claims, so that a restarted lrmd repeats the
         start. Otherwise a probe could find the unit active before the check has passed.
         """
-        if request.operation == "start" and IN_OPERATION in request.meta:
+        if request.operation == "start" and is_in_operation(request.meta):
             try:
                 self._spool.write_job(Job(id=request.job, argv=("",), timeout_ms=0, ticket=request.ticket))
             except (OSError, SpoolError) as error:

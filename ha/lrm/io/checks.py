@@ -52,8 +52,9 @@ class CheckAdapter:
     def _job(self, request: RunCheck) -> Job:
         check, title = request.check, f"ha-runner {self._node} check {request.resource_id}"
         if check.kind != "command":
+            arguments = (check.kind, str(check.timeout_ms), check.host, *map(str, check.statuses))
             return Job(
-                id=request.job, argv=(sys.executable, "-I", "-S", NETWORK_CHECK, check.kind, str(check.timeout_ms)),
+                id=request.job, argv=(sys.executable, "-I", "-S", NETWORK_CHECK, *arguments),
                 stdin=check.target.encode(), timeout_ms=check.timeout_ms + STARTUP_MS, title=title, reuse_runner=True,
             )  # fmt: skip
         environment = {name: value for name, value in self._environment.items() if not name.lower().endswith("_proxy")}

@@ -8,10 +8,12 @@ from collections.abc import Iterator, Sequence
 from lxml.etree import _Element as Element
 from msgspec.structs import replace
 
+from ha.cib.language import tolerance
 from ha.cib.model.document import attributes_of
 from ha.cib.schema.attribute_types import attribute_type
 from ha.client.editing import fence_guard
-from ha.client.editing.operations import Operations, interval_of, role_of
+from ha.client.editing.operations import Operations, interval_of, pairs_named, role_of
+from ha.client.editing.values import META
 from ha.client.errors import ClientError
 from ha.config.agents import Action, Metadata
 from ha.config.form.advice import DEFAULT_MONITOR_INTERVAL, advice_for
@@ -44,7 +46,7 @@ def stored_section(configuration: Element, primitive: Element, metadata: Metadat
     for name in dict.fromkeys((*_actions(metadata), *(each.get("name", "") for each in stored))):
         named = [each for each in stored if each.get("name") == name]
         for each in named:
-            fields += _fields(*_selector_and_label(each, named), Action(name), attributes_of(each))
+            fields += _fields(*_selector_and_label(each, named), Action(name), _stored(each))
         if not named:
             fields += _fields(name, name, Action(name), {})
     about = "An empty field takes the cluster's default. Emptying an interval removes that monitor."
@@ -62,6 +64,11 @@ def settings_of(entries: Entries) -> dict[str, str | None]:
         selector = key.partition(".")[0]
         settings |= {selector: None} if given.get(f"{selector}.interval") == "" else {key: given[key] or None}
     return settings
+
+
+def _stored(operation: Element) -> Entries:
+    pairs = pairs_named(operation, META, tolerance.NAME)
+    return attributes_of(operation) | ({tolerance.NAME: pairs[0].get("value", "")} if pairs else {})
 
 
 def _actions(metadata: Metadata) -> list[str]:
@@ -85,4 +92,10 @@ def _fields(selector: str, label: str, advice: Action, stored: Entries) -> Itera
         yield FormField(
             f"op.{selector}.{key}", f"{label} {key}", type=kind, value=stored.get(key, ""),
             default=getattr(advice, key, ""), choices=attribute_type("op", key).words, fold="" if is_usual else _FOLD,
+        )  # fmt: skip
+    if advice.name == "monitor":
+        key = tolerance.NAME
+        yield FormField(
+            f"op.{selector}.{key}", f"{label} {key}", type="integer", value=stored.get(key, ""), default="0",
+            fold="" if key in stored else _FOLD,
         )  # fmt: skip

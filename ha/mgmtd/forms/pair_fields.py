@@ -30,6 +30,8 @@ _CHECK = (
     Parameter("check-http", "string", "", "A URL that must answer, such as http://127.0.0.1:8080/ready"),
     Parameter("check-tcp", "string", "", "HOST:PORT that must accept a connection"),
     Parameter("check-command", "string", "", "The name of a program in /etc/ha.d/check.d that must succeed"),
+    Parameter("check-host", "string", "", "The name for the Host header and for TLS: by default that of the URL"),
+    Parameter("check-status", "string", "", "The HTTP statuses that pass, such as 200,401: by default 200 to 399"),
     Parameter("check-timeout", "duration", f"{checks.DEFAULT_TIMEOUT_MS // 1000}s", "How long one attempt may take"),
     Parameter("check-failures", "integer", str(checks.DEFAULT_FAILURES), "Failures in a row that fail the monitor"),
 )

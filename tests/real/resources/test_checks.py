@@ -23,8 +23,13 @@ pytestmark = pytest.mark.heavy
 class Pages(BaseHTTPRequestHandler):
     def do_GET(self):
         self.server.seen.append((self.path, self.headers["Authorization"]))
+        self.server.host = self.headers.get_all("Host")
         name = self.path[1:].partition("?")[0]
         with contextlib.suppress(ConnectionError):
+            if "hints" in self.path:
+                self.wfile.write(
+                    b"HTTP/1.1 102 Processing\r\n\r\n" + 2 * b"HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\n"
+                )
             if name.isdigit():
                 self.wfile.write(f"HTTP/1.0 {name} X\r\nLocation: /500\r\n\r\n".encode())
             elif name == "garbage":
@@ -64,9 +69,10 @@ def node(short_path, closed_port, monkeypatch):
         yield node
 
 
-def failure(node, kind, target, timeout="15s"):
+def failure(node, kind, target, timeout="15s", **more):
     """Run a monitor with this check, and return why it fails, or ""."""
-    meta = for_operation({f"check-{kind}": target, "check-failures": "1", "check-timeout": timeout})
+    values = {kind: target, "failures": "1", "timeout": timeout, **more}
+    meta = for_operation({f"check-{key}": value for key, value in values.items()})
     assert meta
     result = node.run("monitor", interval_ms=3_600_000, meta=meta)
     assert (result.status, result.rc) == ("done", 1 if result.exit_reason else 0)
@@ -85,11 +91,19 @@ def test_http_and_tcp(node, closed_port):
     expected = {
         "200": "", "302": "", "endless": "", "404": "HTTP status 404", "503": "HTTP status 503",
         "garbage": "invalid HTTP answer (BadStatusLine)", "close": "the server closed the connection without an answer",
+        "200?hints": "", "503?hints": "HTTP status 503",
     }  # fmt: skip
     with serving() as server:
         assert {page: failure(node, "http", f"http://{server.place}/{page}") for page in expected} == expected
         assert failure(node, "http", f"http://me:a%40b@{server.place}/200?q=é%20#top") == ""
         assert server.seen[-1] == ("/200?q=%C3%A9%20", "Basic bWU6YUBi")
+        assert server.host == [server.place]
+        assert failure(node, "http", f"http://{server.place}/401", host="shop.example.org", status="200,401") == ""
+        assert server.host == ["shop.example.org"]
+        assert (
+            failure(node, "http", f"http://{server.place}/302", status="401 200")
+            == "HTTP status 302, expected 200 or 401"
+        )
         for page in ("slow-header", "slow-body"):
             assert failure(node, "http", f"http://{server.place}/{page}", "300ms") == "no answer within 300 ms"
         assert failure(node, "tcp", server.place) == ""
@@ -98,13 +112,17 @@ def test_http_and_tcp(node, closed_port):
 
 
 @pytest.mark.skipif(not shutil.which("openssl"), reason="needs openssl")
-def test_https_accepts_any_certificate(node, tmp_path):
+def test_https_accepts_any_certificate_and_asks_for_that_of_the_host(node, tmp_path):
     make = "openssl req -x509 -newkey ed25519 -nodes -subj /CN=shop -keyout key -out certificate"
     subprocess.run(make.split(), cwd=tmp_path, check=True, capture_output=True)
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(tmp_path / "certificate", tmp_path / "key")
+    names = []
+    tls.sni_callback = lambda _socket, name, _context: names.append(name)
     with serving(tls) as server:
         assert failure(node, "http", f"https://{server.place}/200") == ""
+        assert failure(node, "http", f"https://{server.place}/200", host="shop.example.org:8443") == ""
+        assert (names, server.host) == ([None, "shop.example.org"], ["shop.example.org:8443"])
 
 
 def test_a_command_gives_its_reason(node):

@@ -67,8 +67,8 @@ def test_digests_match_the_agent_contract() -> None:
 
 def test_a_recurring_operation_has_its_timeout_in_the_digest() -> None:
     parameters = {"state": "/a", "CRM_meta_name": "x", "id": "1", "on_node": "n1"}
-    assert digested_parameters(parameters, 0, "5000") == {"state": "/a"}
-    assert digested_parameters(parameters, 10_000, "5000") == {"state": "/a", "CRM_meta_timeout": "5000"}
+    assert digested_parameters(parameters, 0, {"timeout": "5000"}) == {"state": "/a"}
+    assert digested_parameters(parameters, 10_000, {"timeout": "5000"}) == {"state": "/a", "CRM_meta_timeout": "5000"}
 
 
 @pytest.mark.parametrize(

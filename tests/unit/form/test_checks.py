@@ -25,6 +25,10 @@ def shop(settings):
     return f"resources: {{shop: {{agent: IPaddr2, {settings}}}}}\n"
 
 
+def http(settings):
+    return f"check: {{http: 'http://a/', {settings}}}"
+
+
 def on_one_node(text):
     return xml(applied(text, cib_of('<nodes><node id="1" uname="n1"/></nodes>'))).encode()
 
@@ -43,6 +47,8 @@ def test_a_check_is_stored_beside_the_other_meta_attributes_and_removed_with_its
     (f"{TCP}, is-template: true", {"check"}), (f"{TCP}, meta: {{priority: 1}}", {"check", "meta"}),
     (f"{TCP}, meta: [{{score: 1, values: {{priority: 1}}}}]", {"meta"}),
     ("meta: {check-http: 'yes'}", {"meta"}), ("meta: {check-timeout: 2s}", {"meta"}),
+    (http("host: 'shop.example.org:8443', status: [401, 200]"), {"check"}), (http("status: 204"), {"check"}),
+    ("meta: {check-http: 'http://a/', check-status: '200 401'}", {"check"}),
 ])  # fmt: skip
 def test_an_export_applies_without_a_change(settings, keys):
     cib = applied(shop(settings))
@@ -63,6 +69,15 @@ def test_an_export_applies_without_a_change(settings, keys):
     *((f"{{command: '{name}'}}", "invalid check-command") for name in ("/bin/true", "../a", "..", "a b", "a;b", "-a")),
     *((f"{{command: a, timeout: {time}}}", "invalid check-timeout") for time in ("0", "-1s", "soon", "2h")),
     *((f"{{command: a, failures: {count}}}", "invalid check-failures") for count in ("0", "-1", "1.5", "true")),
+    *((f'{{http: "http://a/", host: "{name}"}}', "invalid check-host") for name in (
+        "", "a b", "a\\r\\nX-Admin: 1", "a\\n", "http://a", "a/b", "a..b", ".a", "a:", "a:0", "a:65536", "me:hunter2@a",
+        "bücher.example", "a" * 64, "a." * 127 + "a",
+    )),
+    *((f"{{http: 'http://a/', status: {statuses}}}", "invalid check-status") for statuses in (
+        "[]", "ok", "103", "600", "2xx", "200-299", "[200, true]", "2000", "'٢٠٠'",
+    )),
+    ("{http: 'http://a/', status: [[200]]}", "expected one value"),
+    ("{tcp: 'a:1', host: a}", "check-host belongs to an HTTP check"), ("{command: a, status: 200}", "an HTTP check"),
 ])  # fmt: skip
 def test_a_mistake_is_refused(check, text):
     message = refusal(shop(f"check: {check}"))

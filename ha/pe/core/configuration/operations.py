@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from ha.cib.language import checks
+from ha.cib.language import checks, tolerance
 from ha.cib.language.dates import parse_moment
 from ha.cib.language.element import Element
 from ha.cib.language.values import INT_MAX, interval_ms, milliseconds, ms_to_s
@@ -107,6 +107,8 @@ def _read_meta(
     meta["timeout"] = str(min(timeout_ms, INT_MAX))
     settle_on_fail(resource.operations, task, config, meta)
     _set_start_delay(resource, interval, meta)
+    if tolerated := tolerance.tolerated_timeouts(task, interval, meta.pop(tolerance.NAME, None)):
+        meta[tolerance.NAME] = str(tolerated)
     if checks.consults_check(task, interval) and not resource.meta.keys().isdisjoint(checks.ATTRIBUTES.values()):
         own: dict[str, str] = {}  # not inherited: a group's check would keep its first member from starting
         cluster.read_attributes(resource.xml, "meta_attributes", own, given)
