@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import contextlib
 import http.client
+import threading
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any
@@ -15,6 +16,7 @@ import pymysql
 TABLE = "CREATE TABLE numbers (number INTEGER PRIMARY KEY)"
 INSERT, SELECT = "INSERT INTO numbers VALUES (%s)", "SELECT number FROM numbers"
 HTTP_TIMEOUT_S = 2
+SLOW_PATH, SLOW_S = "/slow", 3600
 
 
 @dataclass(frozen=True)
@@ -30,6 +32,11 @@ class PostgreSQL:
     def stored(self) -> set[int]:
         with psycopg.connect(self.connection, autocommit=True) as connection:
             return {number for (number,) in connection.execute(SELECT)}
+
+    def await_answer(self, connected: threading.Event) -> None:
+        with psycopg.connect(self.connection, autocommit=True) as connection:
+            connected.set()
+            connection.execute(f"SELECT pg_sleep({SLOW_S})")
 
 
 @dataclass(frozen=True)
@@ -47,18 +54,30 @@ class MariaDB:
             cursor.execute(SELECT)
             return {number for (number,) in cursor}
 
+    def await_answer(self, connected: threading.Event) -> None:
+        with pymysql.connect(**self.connection) as connection, connection.cursor() as cursor:
+            connected.set()
+            cursor.execute(f"SELECT SLEEP({SLOW_S})")
+
 
 @dataclass(frozen=True)
 class Http:
-    """Writes with `PUT /NUMBER`, as through a proxy to a backend that the test runs."""
+    """Writes with `PUT /NUMBER`, as through a proxy to the test's backend, which never answers SLOW_PATH."""
 
     address: str
     port: int
     stored: Callable[[], set[int]]
+    timeout_s: float = HTTP_TIMEOUT_S
     errors = (OSError, http.client.HTTPException)
 
     def write(self, number: int) -> None:
-        with contextlib.closing(http.client.HTTPConnection(self.address, self.port, HTTP_TIMEOUT_S)) as connection:
+        with contextlib.closing(http.client.HTTPConnection(self.address, self.port, self.timeout_s)) as connection:
             connection.request("PUT", f"/{number}")
             if (status := connection.getresponse().status) != http.HTTPStatus.NO_CONTENT:
                 raise http.client.HTTPException(f"status {status}")
+
+    def await_answer(self, connected: threading.Event) -> None:
+        with contextlib.closing(http.client.HTTPConnection(self.address, self.port, self.timeout_s)) as connection:
+            connection.request("GET", SLOW_PATH)
+            connected.set()
+            connection.getresponse()

@@ -2,7 +2,7 @@
 """A client that keeps writing to a service, and reports its longest gap and the acknowledged writes that were lost.
 
     with writing(machines.network, service) as client:
-        with client.measuring("power cut"):
+        with client.waiting("power cut"), client.measuring("power cut"):
             machines["n1"].power_off()
     assert not client.lost()
 
@@ -39,16 +39,21 @@ class Service(Protocol):
     def stored(self) -> set[int]:
         """Return the numbers that the service has."""
 
+    def await_answer(self, connected: threading.Event) -> None:
+        """Connect, set the event, and send a request that takes the service an hour."""
+
 
 class WritingClient:
-    def __init__(self, network: Network, service: Service, every_s: float = EVERY_S) -> None:
+    def __init__(self, network: Network, service: Service, every_s: float, most_waiting: int) -> None:
         self.acknowledged: dict[int, tuple[float, float]] = {}
         """For each number, when its write began and when it was acknowledged."""
         self.gaps_s: dict[str, float] = {}
         """The longest gap during each fault that `measuring` has named."""
+        self.releases_s: dict[str, float] = {}
+        """For each fault that `waiting` has named, the time until the waiting request ended with an error."""
         self.last_error = ""
         self._network, self._service, self._every_s = network, service, every_s
-        self._waiting = threading.Semaphore(MOST_WAITING)
+        self._waiting = threading.Semaphore(most_waiting)
 
     def write_until(self, ending: threading.Event) -> None:
         with self._network():  # A new thread is in the network namespace of its parent.
@@ -92,6 +97,28 @@ class WritingClient:
         self.await_writes()
         self.gaps_s[fault] = self.longest_gap_s(since)
 
+    @contextlib.contextmanager
+    def waiting(self, fault: str) -> Iterator[None]:
+        """Have a request wait for its answer during the block, and record when an error releases it."""
+        connected = threading.Event()
+        released: list[float] = []
+
+        def wait() -> None:
+            with self._network():
+                try:
+                    self._service.await_answer(connected)
+                except self._service.errors:
+                    released.append(now())
+
+        threading.Thread(target=wait, daemon=True).start()
+        assert connected.wait(TIMEOUT_S), "the waiting request has no connection"
+        self.await_writes()  # Meanwhile the request arrives, so that TCP has nothing left to repeat.
+        since = now()
+        assert not released, "the waiting request has ended before the fault"
+        yield
+        wait_until(lambda: released, TIMEOUT_S, every=EVERY_S, what="the release of the waiting request")
+        self.releases_s[fault] = released[0] - since
+
     def lost(self) -> set[int]:
         """Return the acknowledged writes that the service lacks."""
         acknowledged = set(self.acknowledged)
@@ -100,9 +127,11 @@ class WritingClient:
 
 
 @contextlib.contextmanager
-def writing(network: Network, service: Service, every_s: float = EVERY_S) -> Iterator[WritingClient]:
+def writing(
+    network: Network, service: Service, every_s: float = EVERY_S, most_waiting: int = MOST_WAITING
+) -> Iterator[WritingClient]:
     """Keep writing. The service must take writes at the beginning and at the end."""
-    client, ending = WritingClient(network, service, every_s), threading.Event()
+    client, ending = WritingClient(network, service, every_s, most_waiting), threading.Event()
     thread = threading.Thread(target=client.write_until, args=(ending,))
     thread.start()
     try:

@@ -32,6 +32,8 @@ class PowerSwitch(socketserver.ThreadingTCPServer):
         self.password = PASSWORD
         self.has_power = True
         """Without power, the switch ends each connection at once. Its outlets stay as they are."""
+        self.boots_machines = True
+        """Whether a machine boots when its outlet is turned on. Otherwise it waits for its `power_on`."""
         self._turned_off: set[str] = set()
         with machines.network():
             super().__init__((ADDRESS, PORT), _Session)
@@ -50,7 +52,8 @@ class PowerSwitch(socketserver.ThreadingTCPServer):
                 self.outlets[number].power_off()
                 self._turned_off.add(number)
             case ["olOn", number] if number in self.outlets:
-                self.outlets[number].power_on()
+                if self.boots_machines:
+                    self.outlets[number].power_on()
                 self._turned_off.discard(number)
             case _:
                 return "\r\nE101: Command Not Found"
