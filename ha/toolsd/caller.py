@@ -55,7 +55,7 @@ def serve(connection: socket.socket, own: ProcessProfile) -> NoReturn:
         _adopt_identity(peer_of(connection), own)
         command, arguments = _read_request(connection)
         _await_go(connection)
-        setproctitle(" ".join([command, *arguments]))
+        setproctitle(" ".join(["toolsd:", command, *arguments]))  # a process named pacemakerd counts as Pacemaker
         sys.argv = [command, *arguments]
         connection.send(bytes((_run_command(command) & 0xFF,)))
     except (Refused, ValueError, OSError):

@@ -14,7 +14,7 @@ from ha.cli.utf8 import is_text
 SERVED = frozenset((
     "attrd_updater", "cibadmin", "crm_attribute", "crm_diff", "crm_error", "crm_failcount", "crm_master", "crm_mon",
     "crm_node", "crm_resource", "crm_rule", "crm_simulate", "crm_standby", "crm_ticket", "crm_verify", "crmadmin",
-    "ha", "iso8601", "stonith_admin",
+    "ha", "iso8601", "pacemakerd", "stonith_admin",
 ))  # fmt: skip
 """The commands that toolsd serves. init/quick-commands installs the client for them."""
 OWN_PROCESS = ("--force-", "--dae")

@@ -31,6 +31,7 @@ CALLS = (
     ("crm_attribute -N n1 -n colour -v blue", ""),
     ("crm_attribute -N n1 -n colour -G", "scope=nodes  name=colour value=blue"),
     ("crm_attribute -N n1 -n colour -D", ""),
+    ("pacemakerd -$", "Pacemaker 2.1"),
     ("crm_node -n", "n1"),
     ("crm_node -l", "1 n1 member"),
     ("crmadmin -D", "Designated Controller is: n1"),

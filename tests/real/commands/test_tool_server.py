@@ -157,14 +157,14 @@ def test_a_served_call_ends_with_its_caller(node: dict[str, str]) -> None:
     def served_caller() -> subprocess.Popen[bytes] | None:
         command = [CLIENT, "/bin/false", "crm_verify", "-p"]
         caller = subprocess.Popen(command, env=node, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-        wait_for(lambda: caller.poll() == NOT_SERVED or processes("crm_verify -p"), "somebody does the work")
+        wait_for(lambda: caller.poll() == NOT_SERVED or processes("toolsd: crm_verify -p"), "somebody does the work")
         return None if caller.returncode == NOT_SERVED else caller
 
     for sort in (signal.SIGINT, signal.SIGKILL):
         waiting = wait_for(served_caller, "toolsd serves the call")
         waiting.send_signal(sort)
         assert waiting.wait(10) == (130 if sort == signal.SIGINT else -sort)
-        wait_for(lambda: not processes("crm_verify -p"), "it has ended, too")
+        wait_for(lambda: not processes("toolsd: crm_verify -p"), "it has ended, too")
 
 
 def processes(title: str) -> list[int]:

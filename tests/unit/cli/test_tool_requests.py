@@ -35,6 +35,7 @@ def test_another_version_is_refused() -> None:
         ("crm_mon -1", True), ("crm_mon", False), ("crm_mon --output-as=xml", True), ("crm_mon -1 --daemonize", False),
         ("crm_resource --list", True), ("crm_resource --force-start -r web", False), ("ha status", True),
         ("ha log -f", False), ("cibsecret", False),
+        ("pacemakerd -$", True),  # ocf_local_nodename, in every action of many agents
         ("crm_mon -p pid -d -i 15 --output-as=html --output-to=page", False),  # ocf:pacemaker:ClusterMon
     ],
 )  # fmt: skip
