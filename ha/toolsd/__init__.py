@@ -4,15 +4,17 @@
 Most of a tool's time goes into starting Python and importing, and agents call tools very often. So the first line of a
 served command names a small C client as its interpreter, which contacts the node's toolsd. toolsd forks a process that
 takes on the caller's user, groups, directory, limits, environment and streams, runs the tool, and sends the exit code.
-If toolsd is absent, slow or refuses, the client runs the command in Python as usual.
+If toolsd is absent, slow or refuses, the client runs the command in Python as usual. After one of the agents' tools,
+the process stays for a while as a spare, which serves further calls without a fork.
 
 toolsd runs as long as the node, so that the first command after a pause is quick too. Between an upgrade and its reload
 it refuses all calls, so that a command always runs the installed code.
 
-request    what the client sends (ha/cli/server/client.c, compiled by init/quick-commands)
-calls      which calls are served
-listener   accepts calls and forks
-caller     the forked process takes on the caller's identity
+request       what the client sends (ha/cli/server/client.c, compiled by init/quick-commands)
+calls         which calls are served
+listener      accepts calls, and forks or passes them to a spare
+call_process  the life of the forked process
+caller        one call in that process: the caller's identity, streams and exit code
 
     client                      toolsd                  forked process
       │── request ────────────────┼─ fork ────────────────►│ takes on the caller's identity

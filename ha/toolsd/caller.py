@@ -13,7 +13,6 @@ Source: unix(7) SO_PEERCRED; proc(5) status; fcntl(2) F_SETOWN, O_ASYNC.
 from __future__ import annotations
 
 import fcntl
-import gc
 import os
 import resource
 import select
@@ -22,13 +21,13 @@ import socket
 import sys
 import time
 import traceback
-from typing import NoReturn, TextIO
+from typing import TextIO
 
 from setproctitle import setproctitle
 
 from ha.cli import entry
 from ha.cli.utf8 import use_utf8_streams
-from ha.ipc.credentials import Peer, peer_of
+from ha.ipc.credentials import Peer
 from ha.toolsd.calls import is_served
 from ha.toolsd.request import GO, MAX_REQUEST_BYTES, NUMBER_BYTES, RequestError, number, read_number, unpack
 
@@ -37,33 +36,27 @@ REQUEST_TIMEOUT_S = 2
 CONFINED = ("NoNewPrivs", "Seccomp", "CapBnd")
 """The lines of /proc/PID/status that must be equal for toolsd and the caller."""
 SHARED = ("ns/mnt", "ns/net", "ns/pid", "ns/user", "root")
-CONNECTION = 3
-"""The fork's descriptor for the connection. All higher descriptors are closed."""
 
 
 class Refused(Exception):
     """toolsd does not serve this call, so the caller runs the tool itself."""
 
 
-def serve(connection: socket.socket, own: ProcessProfile) -> NoReturn:
-    """Serve one call in the forked process, and exit. `own` describes the toolsd process.
+def run_call(connection: socket.socket, null: int) -> str:
+    """Run a call, send its exit code, and return the command's name. The process must have the caller's identity.
 
-    If the connection closes before the client has sent GO, the client runs the tool itself.
+    `null` is a descriptor of /dev/null. If the connection closes before the client has sent GO, the client runs the
+    tool itself. Raises Refused, RequestError, OSError.
     """
-    try:
-        connection = _detach_from_toolsd(connection)
-        _adopt_identity(peer_of(connection), own)
-        command, arguments = _read_request(connection)
-        _await_go(connection)
-        setproctitle(" ".join(["toolsd:", command, *arguments]))  # a process named pacemakerd counts as Pacemaker
-        sys.argv = [command, *arguments]
-        connection.send(bytes((_run_command(command) & 0xFF,)))
-    except (Refused, ValueError, OSError):
-        pass
-    except BaseException:
-        traceback.print_exc()
-    finally:
-        os._exit(0)
+    connection.settimeout(REQUEST_TIMEOUT_S)
+    command, arguments = _read_request(connection)
+    _await_go(connection)
+    setproctitle(" ".join(["toolsd:", command, *arguments]))  # a process named pacemakerd counts as Pacemaker
+    sys.argv = [command, *arguments]
+    code = _run_command(command)
+    _release_caller(connection, null)
+    connection.send(bytes((code & 0xFF,)))
+    return command
 
 
 def _run_command(command: str) -> int:
@@ -79,22 +72,6 @@ def _run_command(command: str) -> int:
     except BaseException:
         traceback.print_exc()
         return 1
-
-
-def _detach_from_toolsd(connection: socket.socket) -> socket.socket:
-    """Detach the fork from toolsd: close every descriptor but the connection, start a session, and reset signals."""
-    gc.freeze()
-    os.dup2(connection.fileno(), CONNECTION, inheritable=False)
-    connection.detach()
-    os.closerange(CONNECTION + 1, os.sysconf("SC_OPEN_MAX"))
-    os.setsid()
-    signal.set_wakeup_fd(-1)
-    for sort in (signal.SIGTERM, signal.SIGHUP, signal.SIGCHLD):
-        signal.signal(sort, signal.SIG_DFL)
-    signal.signal(signal.SIGINT, signal.default_int_handler)
-    connection = socket.socket(fileno=CONNECTION)
-    connection.settimeout(REQUEST_TIMEOUT_S)
-    return connection
 
 
 # The caller --------------------------------------------------------------------------------------------------------
@@ -118,6 +95,12 @@ class ProcessProfile:
             self.limits = [_limits(line) for line in file.readlines()[1:]]
         with open(f"/proc/{pid}/oom_score_adj", encoding="ascii") as file:
             self.oom_score = file.read()
+        self.priority = os.getpriority(os.PRIO_PROCESS, pid)
+
+    def identity(self) -> tuple[object, ...]:
+        """Return all values but the umask. Callers with equal values can be served by one process."""
+        rights = self.owner, self.groups, self.capabilities, self.confined, self.namespaces
+        return *rights, self.limits, self.oom_score, self.priority
 
 
 def _limits(line: str) -> tuple[int, int]:
@@ -129,11 +112,19 @@ def _limit(text: str) -> int:
     return resource.RLIM_INFINITY if text.strip() == "unlimited" else int(text)
 
 
-def _adopt_identity(peer: Peer, own: ProcessProfile) -> None:
-    """Take on the caller's identity and limits. Raises Refused, OSError, or ValueError if a limit cannot be raised."""
-    theirs = ProcessProfile(peer.pid)
-    if theirs.owner != (peer.uid, peer.gid):
+def profile_of(peer: Peer) -> ProcessProfile:
+    """Return the profile of the caller. Raises Refused, OSError."""
+    profile = ProcessProfile(peer.pid)
+    if profile.owner != (peer.uid, peer.gid):
         raise Refused("the caller has exited or changed its user")
+    return profile
+
+
+def adopt_identity(peer: Peer, theirs: ProcessProfile, own: ProcessProfile) -> None:
+    """Take on the caller's identity, limits and directory.
+
+    Raises Refused, OSError, or ValueError if a limit cannot be raised.
+    """
     capabilities = own.capabilities if peer.uid == os.geteuid() else 0
     if (theirs.confined, theirs.namespaces, theirs.capabilities) != (own.confined, own.namespaces, capabilities):
         raise Refused("the caller has other namespaces, capabilities or restrictions")
@@ -143,14 +134,19 @@ def _adopt_identity(peer: Peer, own: ProcessProfile) -> None:
     if theirs.oom_score != own.oom_score:
         with open("/proc/self/oom_score_adj", "w", encoding="ascii") as file:
             file.write(theirs.oom_score)
-    os.setpriority(os.PRIO_PROCESS, 0, os.getpriority(os.PRIO_PROCESS, peer.pid))
-    os.chdir(f"/proc/{peer.pid}/cwd")
+    os.setpriority(os.PRIO_PROCESS, 0, theirs.priority)
+    adopt_directory(peer, theirs)
     if os.geteuid() == 0:
         os.setgroups(theirs.groups)
         os.setresgid(peer.gid, peer.gid, peer.gid)
         os.setresuid(peer.uid, peer.uid, peer.uid)
     elif peer.uid != os.geteuid():
         raise Refused("the caller is another user")
+
+
+def adopt_directory(peer: Peer, theirs: ProcessProfile) -> None:
+    """Take on the caller's working directory and umask. Raises OSError."""
+    os.chdir(f"/proc/{peer.pid}/cwd")
     os.umask(theirs.umask)
 
 
@@ -210,3 +206,13 @@ def _await_go(connection: socket.socket) -> None:
     fcntl.fcntl(connection, fcntl.F_SETFL, fcntl.fcntl(connection, fcntl.F_GETFL) | os.O_ASYNC)
     if select.select([connection], [], [], 0)[0]:
         raise Refused("the caller has exited")
+
+
+def _release_caller(connection: socket.socket, null: int) -> None:
+    """Let go of the caller's streams and directory, and of its exit, which no longer ends this process."""
+    for place in range(3):
+        os.dup2(null, place)
+    for stream in (sys.stdin, sys.stdout, sys.stderr):
+        stream.close()  # what a broken pipe has left in the buffer must not reach a later caller
+    os.chdir("/")
+    fcntl.fcntl(connection, fcntl.F_SETFL, fcntl.fcntl(connection, fcntl.F_GETFL) & ~os.O_ASYNC)

@@ -17,6 +17,11 @@ SERVED = frozenset((
     "ha", "iso8601", "pacemakerd", "stonith_admin",
 ))  # fmt: skip
 """The commands that toolsd serves. init/quick-commands installs the client for them."""
+FOR_AGENTS = frozenset((
+    "attrd_updater", "cibadmin", "crm_attribute", "crm_failcount", "crm_master", "crm_mon", "crm_node", "crm_resource",
+    "pacemakerd",
+))  # fmt: skip
+"""The commands after which a process can serve another call. They must keep no state from one call to the next."""
 OWN_PROCESS = ("--force-", "--dae")
 """Prefixes of the options that run an agent or daemonize, and so are not served."""
 DAEMON = re.compile(r"-\w*d")

@@ -135,7 +135,9 @@ static int await_work(int connection)
         return NOT_DONE;
     setsockopt(connection, SOL_SOCKET, SO_RCVTIMEO, &FOR_EVER, sizeof FOR_EVER);
     unsigned char code;
-    if (recv(connection, &code, 1, 0) == 1)
+    ssize_t received = recv(connection, &code, 1, 0);
+    sigaction(SIGINT, &before, NULL); /* once the connection is closed, that process may serve another caller */
+    if (received == 1)
         return code;
     fputs("the process that did the work was killed\n", stderr);
     return KILLED;

@@ -37,6 +37,11 @@ def read_file(path: str | Path) -> bytes:
     return _read_path(name) if os.path.isfile(name) else _read_once(name, lambda: _read_path(name))
 
 
+def forget_pipes() -> None:
+    """Drop the contents of the pipes that were read, before this process runs another command."""
+    _from_pipes.clear()
+
+
 def _read_once(pipe: object, read: Callable[[], bytes]) -> bytes:
     if pipe not in _from_pipes:
         _from_pipes[pipe] = read()

@@ -19,6 +19,8 @@ import pytest
 from ha.client.exit_codes import Exit
 from ha.root import Root
 from ha.toolsd import listener
+from ha.toolsd.call_process import MAX_IDLE_S
+from ha.toolsd.calls import FOR_AGENTS
 from tests.real.commands.test_start_up import BIN, CALLS, one_node
 from tests.real.support.waiting import wait_for
 
@@ -61,6 +63,27 @@ for call in sys.argv[1:]:
         with contextlib.suppress(SystemExit):
             entry.enter(sys.argv[0])
     for name in sorted(set(sys.modules) - before):
+        print(f"{call}: {name}")
+"""
+CHANGED_GLOBALS = """
+import contextlib, io, os, sys
+from ha.cli import entry
+from ha.toolsd import call_process, daemon
+def state():
+    return {
+        f"{module}.{name}": (id(value), len(value) if isinstance(value, dict | list | set) else None)
+        for module in sys.modules if module.startswith("ha.") for name, value in vars(sys.modules[module]).items()
+        if not name.startswith("__")
+    }
+environment = dict(os.environ)
+for call in sys.argv[1:]:
+    before, sys.argv = state(), call.split()
+    with contextlib.redirect_stdout(io.StringIO()), contextlib.redirect_stderr(io.StringIO()):
+        entry.enter(sys.argv[0])
+    call_process._forget_call()
+    os.environ.clear()
+    os.environ.update(environment)
+    for name in sorted(name for name, value in state().items() if before.get(name, value) != value):
         print(f"{call}: {name}")
 """
 
@@ -176,6 +199,75 @@ def processes(title: str) -> list[int]:
         except OSError:
             continue  # it has ended meanwhile
     return found
+
+
+def spares(node: dict[str, str]) -> set[int]:
+    """Make a call, and return the processes that then wait for another."""
+    assert call(node, "crm_node", "-n").stdout == "n1\n"
+    own = f"\nPPid:\t{toolsd(node)}\n"
+    found = set()
+    for pid in processes("ha-spare n1: idle"):
+        with contextlib.suppress(OSError):  # it has ended meanwhile
+            if own in Path(f"/proc/{pid}/status").read_text():
+                found.add(pid)
+    return found
+
+
+def server_of(node: dict[str, str], *prefix: str) -> tuple[int, int] | None:
+    """Return the id and the niceness of the process that serves a call, or None if toolsd was too slow."""
+    title = f"cibadmin --modify --xml-pipe --xpath //unused-{os.getpid()}"
+    with subprocess.Popen([*prefix, CLIENT, "/bin/false", *title.split()], env=node, stdin=subprocess.PIPE) as caller:
+        wait_for(lambda: caller.poll() == NOT_SERVED or processes(f"toolsd: {title}"), "somebody does the work")
+        return next(((pid, os.getpriority(os.PRIO_PROCESS, pid)) for pid in processes(f"toolsd: {title}")), None)
+
+
+def test_a_spare_serves_only_callers_with_the_same_identity(node: dict[str, str]) -> None:
+    def spare_that_served() -> tuple[int, int] | None:
+        idle, server = spares(node), server_of(node)
+        return server if server and server[0] in idle else None
+
+    _, niceness = wait_for(spare_that_served, "a spare serves a call")
+    idle = wait_for(lambda: spares(node), "a process stays")
+    server, lowered = wait_for(lambda: server_of(node, "nice", "-n", "1"), "toolsd serves the call")
+    assert server not in idle and lowered == min(niceness + 1, 19)
+
+
+def test_a_spare_holds_nothing_of_its_last_caller(node: dict[str, str], tmp_path: Path) -> None:
+    """A working directory or a stream on a file system would make its unmount fail."""
+    with (tmp_path / "output").open("w") as output:
+        subprocess.run([BIN / "cibadmin", "-Q"], env=node, cwd=tmp_path, stdout=output, check=True, timeout=60)
+    for pid in processes("ha-spare n1: idle") + processes("toolsd: cibadmin -Q"):
+        with contextlib.suppress(OSError):  # it has ended meanwhile, or is another user's
+            held = [os.readlink(link) for link in (f"/proc/{pid}/cwd", *Path(f"/proc/{pid}/fd").iterdir())]
+            assert not [path for path in held if path.startswith(str(tmp_path))]
+
+
+def test_each_call_in_a_spare_has_its_own_context(node: dict[str, str], tmp_path: Path) -> None:
+    cib = call(node, "cibadmin", "-Q").stdout
+    for name in ("first", "second", "third"):
+        (folder := tmp_path / name).mkdir()
+        (folder / "cib.xml").write_text(own := cib.replace("web-page", name))
+        assert name in call({**node, "CIB_file": "cib.xml"}, "crm_resource", "--list", cwd=folder).stdout
+        assert name in call(node, "crm_mon", "-1", "--xml-file", "/dev/stdin", input=own).stdout
+        assert "web-page" in call(node, "crm_resource", "--list").stdout
+
+
+def test_the_agents_tools_keep_no_state_between_calls(node: dict[str, str], tmp_path: Path) -> None:
+    cib = tmp_path / "cib.xml"
+    cib.write_text(call(node, "cibadmin", "-Q").stdout)
+    calls = [*(command for command, _ in CALLS), *(command.format(cib=cib) for command in LATE)]
+    calls = ["crm_mon -1 -x /dev/stdin", *(line for line in calls if line.split()[0] in FOR_AGENTS)]
+    done = subprocess.run(
+        [sys.executable, "-c", CHANGED_GLOBALS, *(line for line in calls if "--restart" not in line)],
+        env=node, input=cib.read_text(), capture_output=True, text=True, timeout=120, check=True,
+    )  # fmt: skip
+    assert not done.stdout, done.stdout
+
+
+def test_the_spares_end_with_toolsd(node: dict[str, str]) -> None:
+    idle = wait_for(lambda: spares(node), "a process stays")
+    os.kill(toolsd(node), signal.SIGKILL)
+    wait_for(lambda: idle.isdisjoint(processes("ha-spare n1: idle")), "they have ended", MAX_IDLE_S / 2)
 
 
 def test_tools_work_without_toolsd(node: dict[str, str]) -> None:

@@ -14,7 +14,7 @@ import pytest
 
 from ha.ipc.credentials import Peer
 from ha.root import Root
-from ha.toolsd import caller
+from ha.toolsd import call_process, caller
 from ha.toolsd.listener import CallListener
 from ha.toolsd.request import OPENING, number
 
@@ -66,12 +66,23 @@ def test_toolsd_forks_only_for_a_call_and_survives_a_failed_fork(
     assert not loop.readers
 
 
+def test_a_spare_that_has_expired_is_sent_no_call(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Sending fails even before the process has exited, so toolsd forks another one and the call is not lost."""
+    monkeypatch.setattr(call_process, "MAX_IDLE_S", 0)
+    toolsds, spares = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+    with toolsds, spares, socket.socket(socket.AF_UNIX) as call:
+        with pytest.raises(EOFError):
+            call_process._next_call(spares)
+        with pytest.raises(BrokenPipeError):
+            call_process.send_call(toolsds, call)
+
+
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to be somebody else")
 def test_groups_are_not_taken_from_a_reused_pid() -> None:
     other = subprocess.Popen(["sleep", "9"], user=1, group=1, extra_groups=[6])
     try:
         with pytest.raises(caller.Refused):
-            caller._adopt_identity(Peer(other.pid, 65534, 65534), caller.ProcessProfile(os.getpid()))
+            caller.profile_of(Peer(other.pid, 65534, 65534))
     finally:
         other.kill()
         other.wait()
@@ -80,7 +91,8 @@ def test_groups_are_not_taken_from_a_reused_pid() -> None:
 ADOPT = """
 import os, sys
 from ha.toolsd import caller
-caller._adopt_identity(caller.Peer(int(sys.argv[1]), 1, 1), caller.ProcessProfile(os.getpid()))
+peer = caller.Peer(int(sys.argv[1]), 1, 1)
+caller.adopt_identity(peer, caller.profile_of(peer), caller.ProcessProfile(os.getpid()))
 print(os.getuid(), os.getgid(), os.getgroups())
 """
 
