@@ -10,7 +10,7 @@
            ├─ cib ─────── replicates the configuration and status, and publishes them in shared memory
            ├─ stonithd ── fences nodes                                       (package ha.stonith)
            ├─ lrmd ────── runs resource agents                               (packages ha.lrm, ha.runner)
-           ├─ attrd ───── keeps transient node attributes and fail counts
+           ├─ attrd ───── keeps transient node attributes, fail counts and the state of required links
            ├─ crmd ────── elects the DC, and carries out the DC's actions    (package ha.crm)
            ├─ pengine ─── on the DC: computes a transition graph from the CIB (package ha.pe)
            ├─ tengine ─── on the DC: releases the graph's actions in order   (package ha.te)
@@ -53,7 +53,7 @@ Most workers' packages have these five parts, each a file or a folder:
     io      adapters for sockets, files and devices; no decisions
     daemon  the process: `main(root) -> int` gives the core and the adapters to ha.shell
 
-attrd, crm and te need no `io`. corosync has no `msg`, because it uses the messages of heartbeat and ccm. rmd and apphbd
+crm and te need no `io`. corosync has no `msg`, because it uses the messages of heartbeat and ccm. rmd and apphbd
 run their own event loops instead of ha.shell. toolsd has no `msg` and two adapters. mgmtd has only `daemon`.
 
 Imports form no cycle, and point down in the order below, which pyproject.toml enforces. Apart from imports of a `msg`,
@@ -63,7 +63,8 @@ and ha.cli.server imports toolsd's daemon.
     toolsd > cli > mgmtd > playground > admin | sim > client > drill > config > crm
         > pe | te | lrm | stonith | attrd | remote | haresources > cib > corosync, node_config > ccm > heartbeat | logd
         > shell > rmd > apphbd > runner > ipc > whole_file > sbd > environment > directives > root > recording
-        > machine > escaping | log_events | masking | reachability | saved_text | system_calls | tls_client > errors
+        > machine > escaping | log_events | masking | reachability | saved_text | system_calls | tls_client
+        > network_interfaces > errors
 """
 
 __version__ = "0.4.0"

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 from ha.attrd.core import build
+from ha.attrd.io import InterfaceWatcher
 from ha.root import Root
 from ha.shell import run_worker
 
@@ -11,4 +12,4 @@ from ha.shell import run_worker
 def main(root: Root) -> int:
     """Run the worker until SIGTERM, and return the exit status."""
     settings = {"node": root.node_name(), "boot_id": root.boot_id()}
-    return run_worker("attrd", build(**settings), root=root, settings=settings)
+    return run_worker("attrd", build(**settings), root=root, adapters=[InterfaceWatcher()], settings=settings)

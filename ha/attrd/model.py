@@ -12,6 +12,7 @@ import re
 from collections.abc import Container, Iterable
 
 from lxml import etree
+from msgspec import Struct
 
 from ha.cib.language.characters import NOT_XML
 from ha.cib.language.node_names import node_key
@@ -34,6 +35,22 @@ It is not a field of the entry, because nodes of earlier releases would drop tha
 _NAME = re.compile(r"[^\s'\"<>&\x00-\x1f]+")
 _NOT_XML = re.compile(NOT_XML)
 _COUNT = re.compile(r"(?P<prefix>.*?)(?:(?P<one>\+\+)|\+=(?P<step>[+-]?(?:\d{1,9}|INFINITY)))", re.DOTALL)
+
+
+class Interface(Struct, frozen=True):
+    """A network interface of this node."""
+
+    name: str
+    is_enabled: bool
+    has_carrier: bool
+    addresses: tuple[str, ...] = ()
+    """With their prefix lengths, such as 192.0.2.1/24."""
+
+
+class WatchInterfaces(Struct, frozen=True):
+    """A request that ends when the interfaces differ from `known`. The outcome is a tuple of them, or an OSError."""
+
+    known: tuple[Interface, ...] | None
 
 
 class BadAttribute(ValueError):

@@ -14,6 +14,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ha.cib.language.element import Element as Node
+from ha.cib.language.required_links import State, link_in_words
 from ha.client import changes
 from ha.client.constraints import Constraint, configured
 from ha.client.editing import failures, fence_guard, moves, references
@@ -40,6 +41,7 @@ from ha.config.form.export import configuration_of, resource_data
 from ha.config.without_effect import ONLY_FOR_CLONES
 from ha.masking import STORED
 from ha.pe import view
+from ha.pe.core.placement.required_links import link_on
 from ha.pe.model.cluster import Resource
 from ha.root import Root
 
@@ -288,11 +290,11 @@ def move(root: Root, name: str, node: str | None = None, *, lifetime: str | None
     arrivals = ("promote",) if promoted else ("start", "migrate_from")
     steps = [step for step in proposal.plan.steps if step.resource.partition(":")[0] in parts]
     if target not in here and not any(step.operation in arrivals and target in ("", step.node) for step in steps):
-        raise ClientError(Exit.UNSATISFIED, *_why_no_move(editor, name, target))
+        raise ClientError(Exit.UNSATISFIED, *_why_no_move(editor, resource, name, target))
     return proposal
 
 
-def _why_no_move(editor: Editor, name: str, target: str) -> tuple[str, str]:
+def _why_no_move(editor: Editor, resource: Resource, name: str, target: str) -> tuple[str, str]:
     """Return the cause and the remedy."""
     node = editor.cluster.node(target) if target else None
     if node is None:
@@ -302,7 +304,10 @@ def _why_no_move(editor: Editor, name: str, target: str) -> tuple[str, str]:
     if node.standby or node.maintenance:
         state = "standby" if node.standby else "maintenance"
         return f"cannot move {name} to {target}: the node is in {state}. ", f"To end that, run: ha node online {target}"
-    return f"cannot move {name} to {target}", f"for the reason, run: ha explain {name} --node {target}"
+    links = (link_on(part, node) for part in view.primitives([resource.outermost]))
+    unfit = (link_in_words(wanted, link) for wanted, link in links if link and link.state is not State.UP)
+    why = next((f": {words} there" for words in unfit), "")
+    return f"cannot move {name} to {target}{why}", f"for the reason, run: ha explain {name} --node {target}"
 
 
 @proposes

@@ -16,6 +16,7 @@ import ha.pe.core
 import ha.remote.core
 import ha.stonith.core
 import ha.te.core
+from ha.attrd.model import WatchInterfaces
 from ha.ccm.msg import MembershipEvent, Synchronized, View
 from ha.corosync.core import membership, transport
 from ha.corosync.model import settings as corosync_conf
@@ -182,6 +183,12 @@ def _read_disk_faults(world: World, process: Process, operation: str, request: o
     process.finish(operation, tuple(recorded_faults(process.host).values()))
 
 
+def _watch_interfaces(world: World, process: Process, operation: str, request: object) -> None:
+    """A simulated host has no interface, so only the first request ends."""
+    if request == WatchInterfaces(None):
+        process.finish(operation, ())
+
+
 def production(options: dict[str, str]) -> Stack:
     """Return the stack of production workers, with the hang deadlines that their daemons set.
 
@@ -205,8 +212,8 @@ def production(options: dict[str, str]) -> Stack:
         WorkerKind("tengine", lambda setup: ha.te.core.build(), on_demand=True),
         WorkerKind("connectd", lambda setup: ha.remote.core.build(node=setup.node), on_demand=True),
     )
-    disks: dict[type, Service] = {ReadDiskFaults: _read_disk_faults}
-    adapters = (CLASSIC_API, disks, *(adapter.SERVICES for adapter in (cib, lrm, stonith, pe, register, channels)))
+    host: dict[type, Service] = {ReadDiskFaults: _read_disk_faults, WatchInterfaces: _watch_interfaces}
+    adapters = (CLASSIC_API, host, *(adapter.SERVICES for adapter in (cib, lrm, stonith, pe, register, channels)))
     return Stack((*layer, *above), {kind: serve for services in adapters for kind, serve in services.items()})
 
 

@@ -21,8 +21,10 @@ from ha.client.status.model import Status
 from ha.pe.model.cluster import Cluster
 from ha.pe.view import disabled
 
-LINKS_AND_VOTES = ("link-down", "no-device-vote", "tie-breaker", "votes-differ", "arbiter-differs")
-"""If a node returns with one of these warnings, the reboot of the next can cost quorum."""
+LINKS_AND_VOTES = (
+    "link-down", "no-device-vote", "tie-breaker", "votes-differ", "arbiter-differs", "no-carrier", "no-interface",
+)  # fmt: skip
+"""If a node returns with one of these warnings, the reboot of the next can cost quorum, or cut off the clients."""
 
 
 def with_problems(progress: NodeProgress, problems: Sequence[Problem], nodes: Collection[str]) -> NodeProgress:

@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
+from ha.attrd.core.carriers import Carriers
 from ha.attrd.core.cib_writer import CIB, CibWriter
 from ha.attrd.core.cluster_waits import ClusterWaits
 from ha.attrd.core.context import MAX_PENDING_REQUESTS, Context
@@ -36,7 +37,21 @@ from ha.ccm.msg import MembershipEvent, View
 from ha.cib.msg import Answer, Written
 from ha.heartbeat.msg import ModuleStatus
 from ha.ipc.cluster_size import size_factor
-from ha.machine import Connected, Effect, Event, Fired, Instant, Local, Lost, Received, Remote, Started, Stopping, Wall
+from ha.machine import (
+    Connected,
+    Effect,
+    Event,
+    Finished,
+    Fired,
+    Instant,
+    Local,
+    Lost,
+    Received,
+    Remote,
+    Started,
+    Stopping,
+    Wall,
+)
 
 RESEND_MS = 300
 """How often unanswered requests of the initial load are resent, and unconfirmed changes are checked."""
@@ -67,6 +82,7 @@ class Attrd:
         self._saved = SavedAttributes(context, table, boot_id)
         self._remote = RemoteAttributes(context, table, self._owner)
         self._sync = TableSync(context, table, self._owner, self._saved, self._remote)
+        self._carriers = Carriers(context, table, self._owner)
         self._queued: list[Received] = []
         """The requests that arrived before the table was loaded."""
         self._is_resend_armed = False
@@ -116,6 +132,8 @@ class Attrd:
                 self._on_received(event)
             case Fired(timer):
                 self._on_timer(timer)
+            case Finished(_, outcome):
+                self._carriers.on_interfaces(outcome)
             case _:
                 assert isinstance(event, Wall | Stopping), f"unexpected {event!r}"
         if self._sync.is_ready:
@@ -125,6 +143,7 @@ class Attrd:
                 queued, self._queued = self._queued, []
                 for request in queued:
                     self._on_received(request)
+            self._carriers.review()
             self._write_to_cib()
         self._update_resend_timer()
         return self._context.take()
@@ -161,6 +180,8 @@ class Attrd:
             self._sync.query_cib()
             self._requests.resend(only_overdue=True)
             self._waits.resend()
+        else:
+            self._carriers.on_timer(timer)
 
     def _on_received(self, event: Received) -> None:
         """Dispatch a message, or queue it if it needs the table and that is not loaded yet."""

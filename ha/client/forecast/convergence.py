@@ -20,6 +20,7 @@ from ha.client.problems import Problem, warning
 from ha.config.name_lists import listed
 from ha.pe.core.engine import decide_on
 from ha.pe.core.instances.promotion import promotion_attribute, promotion_score
+from ha.pe.core.placement.required_links import stranded
 from ha.pe.core.reading import read
 from ha.pe.model.cluster import Cluster, Node, Resource
 from ha.pe.simulate.edited_cib import EditedCib
@@ -61,6 +62,16 @@ def outcomes_of(before: Sequence[Placement], end: Converged, lost: Collection[st
             own = [reasons[each.resource]] if each.resource in reasons else list(reasons.values())[:MAX_NAMED_CLONES]
             found[each.resource] = replace(hoped, result="unknown", reasons=tuple(own), recovery=None)
     return list(found.values())
+
+
+def unreachable_after(outcomes: Sequence[Outcome], end: Converged) -> list[str]:
+    """Return a sentence for each primitive that has arrived on a node on which its required link is down."""
+    before = {each.resource: each.promoted_before or each.before for each in outcomes}
+    return [
+        f"clients could not reach {part.xml_id} on {node.name}, where {reason}"
+        for part, node, reason in stranded(end.cluster)
+        if part.xml_id in before and node.name not in before[part.xml_id]
+    ]
 
 
 def _unknown_promotion(name: str, nodes: Collection[str]) -> Problem:

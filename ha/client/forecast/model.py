@@ -78,4 +78,4 @@ class Case(Struct, frozen=True, kw_only=True):
     recovery: Recovery | None = None
     """The recovery time of the resource that takes longest."""
     is_problem: bool = False
-    """One of the outcomes is a problem, a node cannot be fenced, or the cluster does not converge."""
+    """One of the outcomes is a problem, a node cannot be fenced, a link is down, or the cluster does not converge."""

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from ha.cib.language.values import integer
 from ha.client.fence_state.prediction import Fence
 from ha.client.forecast.baseline import Baseline, configuration_of, fencer_of
-from ha.client.forecast.convergence import MAX_TRANSITIONS, Converged, Simulator, outcomes_of
+from ha.client.forecast.convergence import MAX_TRANSITIONS, Converged, Simulator, outcomes_of, unreachable_after
 from ha.client.forecast.losses import Loss, Membership
 from ha.client.forecast.model import Case, Outcome
 from ha.client.forecast.outcomes import Census, compare, instances_by_id, reasons_of, without_nodes
@@ -110,7 +110,8 @@ class LossStage:
         notes += [refusal.text for refusal in refusals.values()]
         if not end.is_idle:
             notes.append(f"the cluster is still busy after {MAX_TRANSITIONS} transitions")
-        is_problem = bool(refusals) or not end.is_idle
+        notes += (unreachable := unreachable_after(outcomes, end))
+        is_problem = bool(refusals or unreachable) or not end.is_idle
         case = replace(case, fenced=tuple(fenced), unfenceable=refusals, notes=tuple(notes), is_problem=is_problem)
         return with_outcomes(case, outcomes)
 

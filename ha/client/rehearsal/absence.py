@@ -9,7 +9,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from ha.client.forecast.baseline import Baseline, fencer_of
-from ha.client.forecast.convergence import Simulator, outcomes_of
+from ha.client.forecast.convergence import Simulator, outcomes_of, unreachable_after
 from ha.client.forecast.outcomes import instances_by_id, reasons_of
 from ha.client.forecast.quorum import Survivors
 from ha.client.rehearsal.model import Outcome
@@ -50,7 +50,7 @@ def rehearse_absence(baseline: Baseline, node: str) -> Absence:
     outcomes = outcomes_of(baseline.resources, end, absent, 0)
     down = [each for each in outcomes if each.is_problem]
     unknown = [each.resource for each in outcomes if each.result == "unknown" and each.resource in end.unscored]
-    return Absence(_explained(down, cib, baseline.now_s, absent) if down else (), unknown)
+    return Absence(_explained(down, cib, baseline.now_s, absent) if down else unreachable_after(outcomes, end), unknown)
 
 
 def _explained(down: list[Outcome], cib: EditedCib, now_s: int, absent: set[str]) -> list[str]:

@@ -14,6 +14,7 @@ monitors     whether the monitors really run
 members      whether the workers of every member are up
 readiness    whether the next failover would work
 live_readiness  its part that the members report: `links`, `votes`, `newcomers` and failing checks
+carriers     the links that resources require
 accepted     the warnings that the operator has accepted
 node_checks  what each node's configuration check has found
 losses       what the loss of each node would do, from the forecast

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 
 from ha.client.problems import Problem
 from ha.client.status.alerts import delivery_findings
+from ha.client.status.carriers import carrier_findings
 from ha.client.status.live_readiness import live_findings
 from ha.client.status.model import Finding, Readiness, Status
 from ha.client.status.observations import Observations
@@ -23,6 +24,7 @@ _NO_RECOVERY = ("fencing-disarmed", "no-fence-device")
 def readiness_findings(cluster: Cluster, observed: Observations) -> Iterator[Finding]:
     """Yield a warning for each threat to the next failover, and a sentence for each part that was not checked."""
     yield from live_findings(cluster, observed)
+    yield from carrier_findings(cluster)
     yield from observed.readiness
     yield from delivery_findings(cluster, observed)
 

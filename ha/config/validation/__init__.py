@@ -29,6 +29,7 @@ from ha.config.validation.parameter_values import parameter_value_findings
 from ha.config.validation.parameters import agent_findings
 from ha.config.validation.preflight import preflight_findings
 from ha.config.validation.remote_nodes import remote_node_findings
+from ha.config.validation.required_links import link_findings
 from ha.config.validation.tree import Tree
 
 __all__ = ["Finding", "Kind", "validate", "validate_agents", "validate_node_attribute"]
@@ -93,6 +94,7 @@ def _findings(
     yield from operation_findings(tree)
     yield from check_findings(tree)
     yield from preflight_findings(tree)
+    yield from link_findings(tree)
     yield from resource_findings(tree)
     yield from alert_findings(configuration)
     yield from colocated_tags(configuration)

@@ -1,12 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""This machine as corosync sees it: its interfaces, name service, accounts and files. See `ha.corosync.model.host`.
-
-Source: getifaddrs(3).
-"""
+"""This machine as corosync sees it: its interfaces, name service, accounts and files. See `ha.corosync.model.host`."""
 
 from __future__ import annotations
 
-import ctypes
 import grp
 import os
 import pwd
@@ -15,21 +11,12 @@ import shutil
 import socket
 import stat
 import subprocess
-from collections.abc import Iterator
-from ctypes import POINTER, Structure, byref, c_char_p, c_uint, c_ushort, c_void_p
 from ipaddress import ip_address
 
 from ha.corosync.model.host import NEWEST_KNOWN, Address, Release
+from ha.network_interfaces import interface_entries
 
 VERSION_TIMEOUT_S = 10
-_ADDRESS_BYTES = {socket.AF_INET.value: (4, 4), socket.AF_INET6.value: (8, 16)}
-"""The offset and the length of the address in each family's struct sockaddr."""
-
-
-class _Interface(Structure):
-    """The first fields of struct ifaddrs."""
-
-    _fields_ = (("next", c_void_p), ("name", c_char_p), ("flags", c_uint), ("address", c_void_p))
 
 
 class ThisHost:
@@ -44,13 +31,7 @@ class ThisHost:
         return self._release
 
     def addresses(self) -> list[Address]:
-        libc, first = ctypes.CDLL(None, use_errno=True), c_void_p()
-        if libc.getifaddrs(byref(first)) != 0:
-            raise OSError(ctypes.get_errno(), f"cannot list the network interfaces: {os.strerror(ctypes.get_errno())}")
-        try:
-            return list(_addresses_from(first.value))
-        finally:
-            libc.freeifaddrs(first)
+        return [entry.address for entry in interface_entries() if entry.address is not None]
 
     def resolve(self, word: str) -> list[Address]:
         try:
@@ -89,15 +70,6 @@ class ThisHost:
     def _places(self, path: str) -> tuple[str, str]:
         absolute = os.path.join("/", path)  # systemd starts corosync in /
         return self._prefix + absolute, absolute
-
-
-def _addresses_from(pointer: int | None) -> Iterator[Address]:
-    while pointer:
-        interface = ctypes.cast(pointer, POINTER(_Interface)).contents
-        if interface.address and (family := c_ushort.from_address(interface.address).value) in _ADDRESS_BYTES:
-            offset, length = _ADDRESS_BYTES[family]
-            yield ip_address(ctypes.string_at(interface.address + offset, length))
-        pointer = interface.next
 
 
 def _installed_release() -> Release:

@@ -18,9 +18,11 @@ from ha.cib.language.option_sets import cluster_options, possible_values
 from ha.cib.language.option_types import AUTO
 from ha.cib.language.options import DEFAULTS, ClusterOptions
 from ha.cib.language.parse import parse_own
+from ha.cib.language.required_links import REQUIRES_LINK
 from ha.cib.language.values import boolean
 from ha.cib.model.resource_tree import inline_references, meta_values, outermost, templates
 from ha.cib.model.stop_chain import largest_minority, longest_probe_ms, longest_stop_chain_ms
+from ha.crm.model.links import link_targets
 from ha.crm.model.priorities import priorities
 from ha.crm.model.ties import ties
 from ha.pe.model.blocking import Blocking, read_blocking
@@ -61,6 +63,8 @@ class Configuration(Struct, frozen=True):
     """The cloned primitives that may have notify=true."""
     trials: Mapping[str, int] = {}
     """The primitives that `ha resource try` has locked, each with the Unix time at which its trial is abandoned."""
+    links: tuple[str, ...] = ()
+    """The interfaces and addresses whose links resources require."""
     left_running: frozenset[str] = frozenset()
     """The primitives that a node without quorum does not stop, because they are unmanaged or connected to such a one.
     """
@@ -200,6 +204,7 @@ class _Structure(NamedTuple):
     requires: frozenset[str]
     notified: frozenset[str]
     trials: Mapping[str, int]
+    links: tuple[str, ...]
 
 
 def _structure_of(configuration: etree._Element) -> _Structure:
@@ -228,6 +233,7 @@ def _structure(sections: bytes, cut_off: int) -> _Structure:
         _requires(configuration) if b"requires" in text else frozenset(),
         _notified(configuration) if b"notify" in text else frozenset(),
         _trials(configuration) if TRIAL.encode() in text else {},
+        link_targets(configuration) if REQUIRES_LINK.encode() in text else (),
     )
 
 
@@ -282,6 +288,7 @@ def read_configuration(configuration: etree._Element, now_s: int | None = None) 
         ),
         notified=structure.notified,
         trials=structure.trials,
+        links=structure.links,
         left_running=structure.left_running,
         tied=structure.tied,
         blocking=structure.blocking.operations,

@@ -101,7 +101,7 @@ const TABLE = [
   [["no-failover", "promotion-unknown"], [explain, showNodes]],
   [["failover-suspended"], [endStandby, endMaintenance, ifSubject("maintenance-mode", endClusterMaintenance), clear, explain]],
   [["failover-needs-node", "link-down", "long-silence", "node-joining", "node-stopped"], [showNodes]],
-  [["ping-node-down", "no-device-vote"], [showNodes, log]],
+  [["ping-node-down", "no-device-vote", "no-carrier", "no-interface"], [showNodes, log]],
   [["node-offline"], [incidents, showNodes]],
   [["node-unclean", "peer-unfenced", "fencing-failed"], [fencing, confirmOff]],
   [["node-unreachable", "recovery-delayed"], [incidents, confirmOff]],

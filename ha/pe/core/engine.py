@@ -6,10 +6,12 @@ from __future__ import annotations
 from ha.cib.language.element import Element
 from ha.pe.core.graph.text import Written, graph_text
 from ha.pe.core.graph.writer import GraphWriter, write_graph
+from ha.pe.core.placement.required_links import Ban, link_bans
 from ha.pe.core.reading import DeepWalks, read
 from ha.pe.core.stages import decide
 from ha.pe.model.action import ADDED_TO_GRAPH
 from ha.pe.model.cluster import Cluster
+from ha.pe.model.links import lacks_a_carrier
 from ha.pe.model.reporter import Reporter
 
 _TOO_DEEP = "a chain of constraints is too long to evaluate"
@@ -44,7 +46,7 @@ class Decision:
 def decide_on(cluster: Cluster) -> Decision:
     """Schedule a cluster that `read` has just returned. This modifies it, so it works only once. May raise CibError."""
     with DeepWalks(_TOO_DEEP):
-        decide(cluster)
+        decide(cluster, _link_bans(cluster))
         head, synapses = write_graph(cluster)
         return Decision(cluster, head, synapses)
 
@@ -52,9 +54,18 @@ def decide_on(cluster: Cluster) -> Decision:
 def decide_without_graph(cluster: Cluster) -> Cluster:
     """Leave the cluster as `decide_on` does, and return it. This saves writing the graph's text. May raise CibError."""
     with DeepWalks(_TOO_DEEP):
-        decide(cluster)
+        decide(cluster, _link_bans(cluster))
         GraphWriter(cluster, with_text=False).select()
     return cluster
+
+
+def _link_bans(cluster: Cluster) -> list[Ban]:
+    def trial(bans: list[Ban]) -> Cluster:
+        copy = read(cluster.document.root, cluster.now, sanitized=cluster.sanitized, histories=cluster.histories)
+        decide(copy, bans)
+        return copy
+
+    return link_bans(trial) if lacks_a_carrier(cluster) else []
 
 
 def schedule(cib: bytes | Element, now_s: int, reporter: Reporter | None = None) -> Decision:

@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from ha.cib.language.scores import MINUS_INFINITY
 from ha.pe.core.actions.apply_orderings import apply_orderings
 from ha.pe.core.actions.fencing import can_fence, fence_action
@@ -18,6 +20,7 @@ from ha.pe.core.constraints.location import apply_locations, apply_node_health
 from ha.pe.core.constraints.section import read_constraints
 from ha.pe.core.placement.assignment import assign_all
 from ha.pe.core.placement.node_scores import add_node_score, ban_node
+from ha.pe.core.placement.required_links import Ban, apply_bans
 from ha.pe.core.status.failcounts import clear_fail_count, fail_count, has_fail_counts, threshold_reached
 from ha.pe.core.survivor import restrict_to_survivor
 from ha.pe.model.action import ORDERED, actions_on_node
@@ -25,12 +28,13 @@ from ha.pe.model.cluster import Action, Cluster, Node, Resource
 from ha.pe.model.enums import Discovery
 
 
-def decide(cluster: Cluster) -> None:
+def decide(cluster: Cluster, link_bans: Iterable[Ban] = ()) -> None:
     """Run stages 2 to 11 on a freshly read cluster: assign resources to nodes, then create and order the actions."""
     if cluster.keeps_resources:
         restrict_to_survivor(cluster)
     apply_node_health(cluster)
     read_constraints(cluster)
+    apply_bans(cluster, link_bans)
     apply_node_criteria(cluster)
     for resource in cluster.resources:
         resource.internal_constraints()

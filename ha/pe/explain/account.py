@@ -12,6 +12,7 @@ from ha.cib.language.scores import INFINITY, MINUS_INFINITY, readable
 from ha.pe.core.configuration.resources import target_role
 from ha.pe.core.graph.causes import causes_of
 from ha.pe.core.placement.node_scores import NODE_STATE, SYMMETRIC_DEFAULT
+from ha.pe.core.placement.required_links import stranded
 from ha.pe.core.status.failcounts import fail_count
 from ha.pe.explain.recorded_run import GROUP_MEMBERS, Judgement, planned_nodes, present, reaches, subject
 from ha.pe.model.action import OPTIONAL, PSEUDO, RUNNABLE
@@ -71,6 +72,9 @@ def circumstances(judged: Judgement, resource: Resource) -> Iterator[str]:
         yield "it is not managed: the cluster neither starts nor stops it"
     if resource.any_within("blocked"):
         yield "it is blocked after a failure: fix the cause, then run `ha resource cleanup`"
+    for part, node, reason in stranded(cluster):
+        if part is resource or part.is_within(resource):
+            yield f"{reason} on {node.name}, but {part.xml_id} cannot move to a node that has a steady carrier"
     if resource.removed:
         yield "it is not in the configuration any more"
     if cluster.in_maintenance:

@@ -9,6 +9,7 @@ from functools import partial
 from lxml import etree
 
 from ha.attrd.core import build
+from ha.attrd.model import Interface, WatchInterfaces
 from ha.attrd.msg import Attributes, QueryAttributes, Updated
 from ha.ccm.msg import MAX_MULTICAST_BYTES, Member, MembershipEvent, View, ViewId
 from ha.cib.language.refusal import Refusal
@@ -22,6 +23,8 @@ from ha.machine import (
     Connected,
     Effect,
     Event,
+    Execute,
+    Finished,
     Local,
     Lost,
     Members,
@@ -47,6 +50,15 @@ class Node(Worker):
         self.life = ""
         self.boots = 0
         self.answers: list[Message] = []
+        self.interfaces: tuple[Interface, ...] | OSError = ()
+        self.watch: tuple[int, str, WatchInterfaces] | None = None
+        """The pending request, with the number of the attrd that made it."""
+
+    def set_interfaces(self, interfaces: tuple[Interface, ...] | OSError) -> None:
+        self.interfaces = interfaces
+        if self.watch is not None and self.watch[0] == self.starts and self.watch[2].known != interfaces:
+            (_, operation, _), self.watch = self.watch, None
+            self.give(Finished(operation, interfaces))
 
     def carry_out(self, effect: Effect) -> None:
         world = self.world
@@ -61,6 +73,10 @@ class Node(Worker):
                 assert len(codec.encode(message)) <= MAX_MULTICAST_BYTES, "ccm would drop it"
                 for other in world.names:
                     world.after(1, partial(world._deliver, self.name, other, codec.encode(message)))
+            case Execute(operation, WatchInterfaces() as request):
+                assert self.watch is None or self.watch[0] != self.starts, "the adapter serves one request at a time"
+                self.watch = self.starts, operation, request
+                self.set_interfaces(self.interfaces)
             case Note(_, text):
                 self.notes.append(text)
             case _:

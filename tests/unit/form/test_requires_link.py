@@ -9,6 +9,7 @@ from ha.config.convert import way_back
 from ha.config.form.fields import Usage
 from ha.config.form.resources import export_resources
 from ha.config.validation.attributes import value_findings
+from ha.config.validation.required_links import link_findings
 from ha.config.validation.tree import Tree
 from ha.root import Root
 from tests.unit.form.samples import applied, refusal, xml
@@ -53,6 +54,17 @@ def test_an_invalid_value_is_an_error(value):
     (finding,) = value_findings(Tree(applied(vip(f"{VIP}, requires-link: '{value}'"))[0]))
     assert finding.severity == "error"
     assert "expected auto, or the name of a network interface" in finding.text
+
+
+@pytest.mark.parametrize(("settings", "count"), [
+    (f"{VIP}, requires-link: auto", 0), ("agent: Dummy, requires-link: eth0", 0),
+    ("agent: Dummy, requires-link: auto", 1), ("agent: Dummy, params: {ip: shop.example.org}, requires-link: auto", 1),
+    (f"requires-link: auto, group: [a: {{agent: Dummy}}, b: {{{VIP}}}]", 0),
+    ("requires-link: auto, group: [a: {agent: Dummy}]", 1),
+    ("bundle: {podman: {image: a}}, meta: {requires-link: eth0}", 1),
+])  # fmt: skip
+def test_a_key_without_effect_is_reported(settings, count):
+    assert [each.kind for each in link_findings(Tree(applied(vip(settings))[0]))] == ["no-effect"] * count
 
 
 def test_the_way_back_to_pacemaker_names_the_key(short_path):

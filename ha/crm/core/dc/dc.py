@@ -48,6 +48,7 @@ from ha.crm.core.dc.survivor import Survival
 from ha.crm.core.dc.transition import Transition, TransitionPhase
 from ha.crm.core.dc.triggers import Demand, Triggers
 from ha.crm.core.dc.waits import Waits
+from ha.crm.core.dc.wanted_links import WantedLinks
 from ha.crm.core.member.member import Member
 from ha.crm.core.member.request_router import RC_NO_DC, Call
 from ha.crm.core.takeover.quorum_loss import is_frozen_unfenced, must_stop_in_time
@@ -101,6 +102,7 @@ class Dc:
         self.courier = courier = Courier(m.context, m.membership, m.role, self.joins)
         self.alerts = AlertDistribution(m.local, shared, m.alerts)
         self.alert_reviews = AlertReviews(m.context, m.timeline, m.alerts)
+        self.wanted_links = WantedLinks(m.context, m.configuration)
         self.cleanups = Cleanups(m.context, m.transitions, courier, self.history, self.migrations)
         self.restarts = Restarts()
         self.routes = Routes(m.local, shared)
@@ -256,6 +258,7 @@ class Dc:
         if configuration is not None:
             self.follower.load_configuration(configuration)
             self.alerts.load(configuration)
+            self.wanted_links.load(root)
             self.restarts.keep_only(self._member.configuration.current.has)
             self.on_configuration_change()
         if root.tag == "cib":
@@ -442,6 +445,7 @@ class Dc:
             self.fencing.resend()
         elif worker == "attrd":
             self.fail_counts.resend()
+            self.wanted_links.send()
         elif worker == "ccm":
             self.absent_peer.on_ccm_linked()
 

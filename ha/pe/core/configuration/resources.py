@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from ha.cib.language import scores
 from ha.cib.language.element import Element
+from ha.cib.language.required_links import REQUIRES_LINK
 from ha.cib.language.scores import INFINITY
 from ha.cib.language.values import boolean, integer, interval_ms, is_true
 from ha.pe.core.configuration.operations import parameters
@@ -161,6 +162,8 @@ def _read_numbers(resource: Resource) -> None:
     stickiness = meta.get("resource-stickiness")
     if stickiness is not None and stickiness.lower() != "default":
         resource.stickiness = scores.parse_or(stickiness)
+    elif meta.get(REQUIRES_LINK):
+        resource.stickiness = 1  # an extension: the return of a carrier must not move the resource back
     threshold = scores.parse(meta.get("migration-threshold"), INFINITY)
     resource.ban_after_failures = INFINITY if threshold is None or threshold < 0 else threshold
     resource.failure_expiration_ms = interval_ms(meta.get("failure-timeout"))

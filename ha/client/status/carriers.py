@@ -1,0 +1,61 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The warnings about links that resources require, for every node that may run such a resource. Pure functions."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ha.cib.language.required_links import REQUIRES_LINK, Link, State, link_in_words
+from ha.client.problems import Problem, warning
+from ha.client.status.model import Finding
+from ha.config.name_lists import listed
+from ha.pe.core.placement.required_links import link_on, needs_link_now
+from ha.pe.model.cluster import Cluster, Node, Resource
+from ha.pe.possible_nodes import possible_nodes
+from ha.pe.view import disabled, is_there, primitives
+
+
+def carrier_findings(cluster: Cluster) -> Iterator[Finding]:
+    """Yield a warning for each link that is down, and a sentence about the nodes that report nothing."""
+    doubts = list(_doubts(cluster))
+    possible = possible_nodes(cluster) if doubts else {}
+    down: dict[tuple[Node, str], list[tuple[Resource, str, Link]]] = {}
+    silent: set[str] = set()
+    for part, node, target, link in doubts:
+        if node.name not in possible[part.xml_id]:
+            continue
+        if link is None:
+            silent.add(node.name)
+        else:
+            down.setdefault((node, link.interface or target), []).append((part, target, link))
+    for (node, subject), users in down.items():
+        yield _warning(node, subject, [part for part, _, _ in users], *users[0][1:])
+    if silent:
+        needs = "which needs a cluster node and a DC of release 0.4.0 or later"
+        yield f"no carrier is reported for {REQUIRES_LINK} on {listed(sorted(silent))}, {needs}"
+
+
+def _doubts(cluster: Cluster) -> Iterator[tuple[Resource, Node, str, Link | None]]:
+    """Yield each enabled primitive with each node on which its link is down or unknown."""
+    for part in primitives(cluster.resources):
+        for node in filter(is_there, cluster.nodes) if REQUIRES_LINK in part.meta and not disabled(part) else ():
+            target, link = link_on(part, node)
+            if target and (link is None or link.state.is_down):
+                yield part, node, target, link
+
+
+def _warning(node: Node, subject: str, parts: list[Resource], target: str, link: Link) -> Problem:
+    names = sorted({part.xml_id for part in parts})
+    if there := sorted({part.xml_id for part in parts if needs_link_now(part, node)}):
+        consequence = f"clients may not reach {listed(there)} there"
+    else:
+        consequence = f"clients could not reach {listed(names)} after a failover to it"
+    text, subjects = f"{link_in_words(target, link)} on {node.name}, so {consequence}", [node.name, subject]
+    if link.state is State.MISSING:
+        remedy = f"configure the network on {node.name}, or name the right interface in {REQUIRES_LINK}: ha config edit"
+        return warning("no-interface", subjects, text, remedy, among=names)
+    if link.state is State.DISABLED:
+        remedy = f"run on {node.name}: ip link set {subject} up"
+    else:
+        remedy = f"check the cable and the switch port of {subject} on {node.name}"
+    return warning("no-carrier", subjects, text, remedy, among=names)
