@@ -19,7 +19,7 @@ To add a command that runs steps on the nodes, follow `rotation`:
 SERVERS = {
     "adoption": "ha.admin.adoption.node",
     "backup": "ha.admin.backup.node",
-    "roll": "ha.admin.roll.handover",
+    "roll": "ha.admin.roll.successor",
     "rotation": "ha.admin.rotation.node",
 }
 """The module whose class `Node` answers the hidden verb `ha cluster serve NAME`."""

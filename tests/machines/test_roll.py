@@ -15,6 +15,11 @@ NOTE_TIME = "date +%s.%N >>/lab/times"
 PATCH = f"hostname >>/lab/patched && test ! -e /root/broken && ! pgrep nginx && {NOTE_TIME} && apt-get --yes upgrade"
 READY = f"hostname >>/lab/ready && {NOTE_TIME}"
 ROLL = f"ha cluster roll --reboot --ready '{READY}' -- '{PATCH}'"
+DATABASE = """
+resources: {db: {agent: "ocf:heartbeat:Stateful", promotable: true}}
+constraints: [location: {resource: db, node: n2, role: Promoted, score: 3}]
+"""
+"""The agent adds 5 to the score of the promoted instance, so the promotion begins on n2 and does not return there."""
 FREEZING_SHELL = "#!/bin/sh\nkill -STOP $PPID && echo $PPID >/lab/holder\n"
 """A remote shell that suspends its command, which has taken the lock by then."""
 
@@ -48,22 +53,25 @@ def assert_a_roll_excludes_others_until_it_is_killed(cluster):
     cluster.run("n2", "ha keys rotate")
 
 
-def test_two_nodes_reboot_after_a_failed_command():
+def test_two_nodes_reboot_after_a_failed_command_and_the_primary_comes_last():
+    """The roll is typed on the replica's node, so n2 takes it over, and hands it back for its own reboot."""
     with serving("heartbeat", count=2) as cluster:
+        cluster["n1"].write("/root/db.yaml", DATABASE)
+        cluster.run("n1", "ha apply --merge db.yaml && touch /root/broken")
         assert_a_roll_excludes_others_until_it_is_killed(cluster)
-        cluster.run("n2", "touch /root/broken")
         with fetching(cluster) as client, cluster.disturbing(*cluster.nodes):
             output = cluster.run("n1", f"! {ROLL}", ROLL_TIMEOUT_S)
-            assert "stopped at n2: the command failed with exit code 1" in output
+            assert "stopped at n1: the command failed with exit code 1" in output
             assert [each.boots for each in cluster.machines] == [1, 1]
-            assert [each["state"] for each in cluster.status("n1")["nodes"]] == ["online", "standby"]
+            assert [each["state"] for each in cluster.status("n1")["nodes"]] == ["standby", "online"]
 
-            cluster.run("n2", "rm /root/broken")
-            assert "n2 finishes the roll" in cluster.run("n1", ROLL, ROLL_TIMEOUT_S)
-            cluster["n1"].await_boot(after=1)
-            wait_until(lambda: has_finished(cluster, "n2"), TIMEOUT_S, every=1, what="the end of the roll")
+            assert "n2 continues the roll" in cluster.run("n1", f"rm /root/broken && {ROLL}", ROLL_TIMEOUT_S)
+            for machine in cluster.machines:
+                machine.await_boot(after=1)
+            wait_until(lambda: has_finished(cluster, "n1"), TIMEOUT_S, every=1, what="the end of the roll")
         assert [each.boots for each in cluster.machines] == [2, 2]
-        assert (lines_of(cluster, "patched"), lines_of(cluster, "ready")) == (["n2", "n2", "n1"], ["n2", "n1"])
+        assert (lines_of(cluster, "patched"), lines_of(cluster, "ready")) == (["n1", "n1", "n2"], ["n1", "n2"])
+        assert cluster.run("n1", "cat /run/resource-agents/Stateful-db.state").split() == ["master"]
         assert cluster.status("n1")["problems"] == []
         assert_gaps_are_moves(cluster, client)
 

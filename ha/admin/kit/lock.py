@@ -156,6 +156,11 @@ class ClusterLock:
             raise ClientError(code, f"{error.filename}: {error.strerror}", "run this as root on a node") from error
         self._is_held = True
 
+    def release(self) -> None:
+        """Give up the lock before the command ends, because a node that continues its work has taken it."""
+        self._cleanup.close()
+        self._is_held = False
+
     def _try_flock(self, file: TextIO) -> str:
         try:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)

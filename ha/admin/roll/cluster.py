@@ -4,12 +4,13 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 
 from msgspec.structs import replace
 
 from ha.admin import lifecycle
 from ha.admin.roll.problems import of_status, outages
+from ha.admin.roll.replicas import Instance, promotable_instances
 from ha.attrd.msg import Attribute
 from ha.cib.language.node_names import node_key
 from ha.cib.language.values import is_true
@@ -24,6 +25,7 @@ from ha.client.rehearsal.absence import Absence, rehearse_absence
 from ha.client.rehearsal.source import read_source
 from ha.client.source.attributes import query
 from ha.client.source.idle import await_idle
+from ha.client.source.member_reports import member_reports
 from ha.client.source.roll_record import ATTRIBUTE, Record, newest_record
 from ha.client.status.members import online_members
 from ha.client.status.reading import disk_warnings, read_status
@@ -59,6 +61,15 @@ class LiveCluster:
 
     def outages(self) -> list[Problem]:
         return outages(read_cluster(self._root))
+
+    def instances(self) -> list[Instance]:
+        with ClientError.wrapping(CibError, Exit.DATA_ERROR, "the CIB cannot be used: "):
+            return promotable_instances(read_cluster(self._root))
+
+    def able_to_go_on(self, names: Collection[str]) -> list[str]:
+        """Return those of these nodes that are known to run release 0.4.0 or later."""
+        reports = member_reports(self._root, names, ASK_TIMEOUT_MS)
+        return [name for name in names if reports[name].release and not reports[name].is_before_0_4]
 
     def active_on(self, node: str) -> list[str]:
         """Return the resources that may be active on the node."""

@@ -1,10 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a roll does to each node, and in which order it takes the nodes."""
+"""What a roll does to each node."""
 
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterable
 
 import msgspec
 from msgspec.structs import replace
@@ -43,9 +42,3 @@ def continued(earlier: Record | None, job: Job) -> Record:
         return replace(earlier, failure="")
     again = earlier.current and replace(earlier.current, step="command", boot_id="")
     return Record(job.digest, earlier.serial, current=again)
-
-
-def pending(record: Record, nodes: Iterable[str], own: str) -> list[str]:
-    """Return the nodes that are not done: first the one that is begun, and otherwise `own` last."""
-    begun = record.current and record.current.node
-    return sorted(set(nodes) - set(record.done), key=lambda name: (name != begun, name == own, name))

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping, Sequence
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -12,12 +12,23 @@ from ha.admin.kit.lock import ClusterLock
 from ha.admin.roll.cluster import LiveCluster
 from ha.admin.roll.handover import Handover
 from ha.admin.roll.hosts import Hosts
-from ha.admin.roll.job import Job, continued, pending
+from ha.admin.roll.job import Job, continued
+from ha.admin.roll.order import double_switchovers, pending
+from ha.admin.roll.replicas import Instance, last_replica_warnings
 from ha.admin.roll.steps import Event, Steps, describe_obstacles, objection_to
 from ha.client.errors import ClientError, caused_by
 from ha.client.exit_codes import Exit
+from ha.client.rehearsal.absence import Absence
 from ha.client.source.roll_record import Record
 from ha.config.name_lists import listed
+
+
+class Successor(Struct, frozen=True):
+    """The node that rolls this one."""
+
+    node: str
+    later: tuple[str, ...] = ()
+    """The nodes with which it goes on."""
 
 
 class RollPlan(Struct, frozen=True):
@@ -26,10 +37,10 @@ class RollPlan(Struct, frozen=True):
     job: Job
     record: Record
     order: tuple[str, ...]
-    """The nodes that are not done yet."""
-    successor: str | None
-    """The node that rolls this one."""
+    """The nodes that are not done yet. The order can change if a promotion moves."""
+    successor: Successor | None
     warnings: tuple[str, ...]
+    promoted: tuple[Instance, ...]
 
 
 class Roll:
@@ -47,50 +58,93 @@ class Roll:
         record = continued(earlier, job)
         if record.current and record.current.node not in nodes:  # the operator has deleted the node
             record = replace(record, current=None)
-        order = pending(record, nodes, own)
-        is_begun = record.current is not None
-        if absent := [name for name in nodes if name not in online and not (is_begun and name == order[0])]:
+        begun, left = record.current and record.current.node, [name for name in nodes if name not in record.done]
+        if absent := [name for name in nodes if name not in online and name != begun]:
             raise _refusal(f"not online: {listed(absent)}. A roll needs all nodes; ", "run there: ha cluster start")
         warnings = []
         if earlier is not None and earlier.job != job.digest and earlier.done:
             warnings.append(f"the unfinished roll had other arguments, so this one repeats {listed(earlier.done)}")
-        absences = {} if is_begun else self._cluster.rehearse(order)  # a node in standby would falsify the result
+        absences = {} if begun else self._cluster.rehearse(left)  # a node in standby would falsify the result
         if not job.in_place and (objection := objection_to(absences, job)):
             raise _unchanged(objection)
         warnings += [f"if a reload fails, {line}" for line in describe_obstacles(absences)]
-        warnings += self._cluster.disk_warnings(order) if job.reboot else []
-        return RollPlan(job, record, tuple(order), self._successor_for(job, record, order, nodes), tuple(warnings))
+        warnings += self._cluster.disk_warnings(left) if job.reboot else []
+        instances = self._cluster.instances()
+        promoted = tuple(each for each in instances if each.is_promoted)
+        best = pending(record, nodes, own, {each.node for each in promoted}, absences)
+        try:
+            order, successor = self._with_successor(job, record, best)
+        except ClientError as error:
+            raise _unchanged(error) from error
+        if not job.in_place:
+            if order != best:
+                warnings.append(
+                    f"{own} comes last, because no other node is known to run a release that can continue this roll. "
+                    f"To take the promoted instances last, run the command on {best[-1]}"
+                )
+            warnings += double_switchovers(order, absences)
+            warnings += (text for node in order for text in last_replica_warnings(instances, node))
+        return RollPlan(job, record, tuple(order), successor, tuple(warnings), promoted)
 
-    def _successor_for(self, job: Job, record: Record, order: list[str], nodes: list[str]) -> str | None:
-        own = self._hosts.own
-        if own not in order or (record.current and (record.current.node, record.current.step) == (own, "return")):
-            return None
-        others = [name for name in nodes if name != own]
+    def _with_successor(self, job: Job, record: Record, order: Sequence[str]) -> tuple[Sequence[str], Successor | None]:
+        """Return the order, with this node last if no other could go on after it, and the node that rolls this one."""
+        own, begun = self._hosts.own, record.current
+        if own not in order or (begun and (begun.node, begun.step) == (own, "return")):
+            return order, None
+        later = tuple(order[order.index(own) + 1 :])
+        others = [name for name in self._cluster.nodes() if name != own and name not in later] + [*reversed(later)]
         if job.reboot and not others:
-            raise _refusal(f"{own} is the only node, so no other can wait for its reboot")
-        if job.reboot and own != order[-1]:
-            raise _refusal(f"the unfinished roll has to reboot {own} next. ", f"Run the command on {order[-1]}")
-        return self._handover.choose(others) if others else None
+            raise ClientError(Exit.UNSAFE, f"{own} is the only node, so no other can wait for its reboot")
+        if later and (able := self._cluster.able_to_go_on(others)):
+            return order, Successor(self._handover.choose(able, later), later)
+        if not begun or begun.node != own:
+            order = [*(name for name in order if name != own), own]
+        elif later and job.reboot:
+            remedy = f"Run the command on {order[-1]}"
+            raise ClientError(Exit.UNSAFE, f"the unfinished roll has to reboot {own} next. ", remedy)
+        return order, Successor(self._handover.choose(sorted(others))) if others else None
 
     def run(
         self, plan: RollPlan, steps: Steps, report: Callable[[Event], None], *, accept_problems: bool = False
     ) -> bool:
-        """Roll the nodes. Return True when all are done, or False just before this machine reboots as the last."""
+        """Record the roll and take its nodes. The result is that of `roll_pending`."""
         record = plan.record
         if not plan.order:
             self._cluster.forget()
             return True
         if accept_problems and record.current:
-            record = replace(record, current=steps.with_present_problems(record.current))
+            record = replace(record, current=steps.with_accepted_problems(record.current))
         self._cluster.save(record)
-        for node in plan.order:
-            if node != self._hosts.own or plan.successor is None:
-                steps.roll_node(node)
+        return self.roll_pending(plan.job, record, steps, report)
+
+    def roll_pending(self, job: Job, record: Record, steps: Steps, report: Callable[[Event], None]) -> bool:
+        """Return True when all nodes are done, or False if a successor goes on while this machine reboots."""
+        while left := [name for name in self._cluster.nodes() if name not in record.done]:
+            try:
+                node, successor = self._next(job, record, left)
+            except ClientError as error:
+                raise steps.recorded(f"before {listed(left)}", error) from error
+            if successor is None:
+                record = steps.roll_node(node)
                 continue
-            report(Event(node, f"{plan.successor} takes over, and continues even if this command ends"))
-            if not self._handover.hand_over(plan.successor, plan.job, self._lock.holder, report):
+            text = f"{successor.node} takes over, and continues even if this command ends"
+            report(Event(node, text, successor=successor.node))
+            if not self._handover.hand_over(successor.node, job, self._lock, report, successor.later):
                 return False
+            record = replace(record, done=(*record.done, node, *successor.later), current=None)
         return True
+
+    def _next(self, job: Job, record: Record, left: Sequence[str]) -> tuple[str, Successor | None]:
+        """Return the node whose turn it is now, and its successor if it is this node."""
+        own, promoted = self._hosts.own, {each.node for each in self._cluster.instances() if each.is_promoted}
+        absences: Mapping[str, Absence] = {}
+        if len(left) > 1 and promoted.issuperset(left) and record.current is None:
+            absences = self._cluster.rehearse(left)
+        order: Sequence[str] = pending(record, left, own, promoted, absences)
+        if order[0] != own:
+            return order[0], None
+        order, successor = self._with_successor(job, record, order)
+        return order[0], successor if order[0] == own else None
 
     def abandon(self) -> list[str]:
         """Forget an unfinished roll. Return the nodes that stay in standby."""

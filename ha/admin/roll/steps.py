@@ -15,6 +15,7 @@ from ha.admin.roll.cluster import LiveCluster
 from ha.admin.roll.hosts import Hosts
 from ha.admin.roll.job import Job
 from ha.admin.roll.problems import new_problems, with_problems
+from ha.admin.roll.replicas import lagging, last_replica_warnings, usable_scores
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.problems import Problem
@@ -38,6 +39,8 @@ class Event(Struct, frozen=True):
     node: str
     text: str
     kind: Literal["step", "output", "reboot", "done"] = "step"
+    successor: str = ""
+    """Set when `node` hands the roll over to this node."""
 
 
 def describe_obstacles(absences: Mapping[str, Absence]) -> list[str]:
@@ -67,29 +70,33 @@ class Steps:
     ) -> None:
         self._job, self._cluster, self._hosts, self._report, self._clock = job, cluster, hosts, report, clock
 
-    def roll_node(self, node: str) -> None:
-        """Finish the node's steps in the recorded roll. After the last node, the record is removed."""
+    def roll_node(self, node: str) -> Record:
+        """Finish the node's steps in the recorded roll, and return the record. After the last node, it is removed."""
         record = self._cluster.load()
         if record is None or record.job != self._job.digest or (record.current and record.current.node != node):
             raise ClientError(Exit.OLD, f"stopped before {node}: the record of the roll was changed or removed")
         try:
             self._steps(record, record.current or self._begin(node))
         except ClientError as error:
-            raise self._recorded(node, error) from error
-        done = (*record.done, node)
-        self._cluster.save(replace(record, done=done, current=None))
-        if set(self._cluster.nodes()) <= set(done):
+            raise self.recorded(f"at {node}", error, node) from error
+        record = replace(record, done=(*record.done, node), current=None)
+        self._cluster.save(record)
+        if set(self._cluster.nodes()) <= set(record.done):
             self._cluster.forget()
         self._cluster.await_idle(self._job.timeout_s)
         self._report(Event(node, "done", "done"))
+        return record
 
-    def with_present_problems(self, progress: NodeProgress) -> NodeProgress:
-        """Return the progress in which the present problems do not count as new."""
+    def with_accepted_problems(self, progress: NodeProgress) -> NodeProgress:
+        """Return the progress in which the present problems are not new. That includes replicas that are late."""
+        return self._with_present_problems(replace(progress, scores={}) if progress.are_replicas_late else progress)
+
+    def _with_present_problems(self, progress: NodeProgress) -> NodeProgress:
         return with_problems(progress, self._problems(progress.node), self._cluster.nodes())
 
     def _begin(self, node: str) -> NodeProgress:
         self._cluster.await_idle(self._job.timeout_s)
-        return self.with_present_problems(NodeProgress(node))
+        return self._with_present_problems(NodeProgress(node, scores=usable_scores(self._cluster.instances())))
 
     def _steps(self, record: Record, progress: NodeProgress) -> None:
         job, node = self._job, progress.node
@@ -107,7 +114,7 @@ class Steps:
             self._restart(progress)
             progress = replace(progress, step="return")
             self._cluster.save(replace(record, current=progress))
-        self._return(progress)
+        self._return(record, progress)
 
     def _prepare(self, progress: NodeProgress) -> None:
         """Make sure that the cluster can do without the node now, and move its resources away."""
@@ -121,6 +128,8 @@ class Steps:
             raise objection
         is_new = not cluster.is_in_standby(node)
         if is_new:
+            for text in last_replica_warnings(cluster.instances(), node):
+                self._report(Event(node, text))
             active = cluster.active_on(node)
             self._report(Event(node, f"entering standby, which stops {listed(active) or 'nothing'} there"))
         cluster.begin_standby(node)
@@ -156,7 +165,7 @@ class Steps:
             return f"{progress.node} is not back: {error}"
         return "" if is_up else f"{progress.node} is still booting"
 
-    def _return(self, progress: NodeProgress) -> None:
+    def _return(self, record: Record, progress: NodeProgress) -> None:
         node, job = progress.node, self._job
         self._cluster.await_idle(job.timeout_s)
         if progress.ends_standby:
@@ -165,10 +174,30 @@ class Steps:
         elif not job.in_place:
             self._report(Event(node, "back in the cluster, and in standby as before"))
         self._require_no_new_problem(progress)
+        self._await_replicas(record, progress)
         if job.ready:
             self._report(Event(node, "waiting until the --ready command succeeds"))
             self._await(lambda left_s: self._hosts.why_not_ready(node, job.ready, left_s))
             self._require_no_new_problem(progress)
+
+    def _await_replicas(self, record: Record, progress: NodeProgress) -> None:
+        """Wait until the promotable resources have as many usable instances as before. A new problem ends the wait."""
+
+        def late() -> list[str]:
+            return lagging(progress.scores, self._cluster.instances()) if progress.scores else []
+
+        if not (names := late()):
+            return
+        self._report(Event(progress.node, f"waiting until the replicas of {listed(names)} have caught up"))
+        clock, timeout_s = self._clock, self._job.timeout_s
+        end = clock.monotonic() + timeout_s
+        while names:
+            names = wait_while(late, min(PROBLEM_GRACE_S, end - clock.monotonic()), POLL_S, clock)
+            self._require_no_new_problem(progress)
+            if names and clock.monotonic() >= end:
+                self._cluster.save(replace(record, current=replace(progress, are_replicas_late=True)))
+                text = f"after {timeout_s:g} s, fewer instances of {listed(names)} can be promoted than before\n"
+                raise ClientError(Exit.TIMEOUT, text, "To go on without them, add --accept-problems.")
 
     def _require_no_new_problem(self, progress: NodeProgress) -> None:
         if new := self._lasting(progress, lambda: self._problems(progress.node)):
@@ -198,13 +227,13 @@ class Steps:
         if reason := wait_while(lambda: why_not(end - clock.monotonic()), timeout_s - POLL_S, POLL_S, clock):
             raise ClientError(Exit.TIMEOUT, f"after {timeout_s:g} s, {reason}")
 
-    def _recorded(self, node: str, error: ClientError) -> ClientError:
-        """Record the failure's first line for `ha status`, and return the error to raise."""
-        text = f"stopped at {node}: {error}"
+    def recorded(self, where: str, error: ClientError, node: str = "") -> ClientError:
+        """Record the failure's first line for `ha status`, and return the error to raise. `node` is the begun one."""
+        text = f"stopped {where}: {error}"
         try:
             if record := self._cluster.load():
                 self._cluster.save(replace(record, failure=mask(text.partition("\n")[0])[:MAX_RECORDED_FAILURE]))
-            if self._cluster.is_in_standby(node):
+            if node and self._cluster.is_in_standby(node):
                 text += f"\n{node} stays in standby."
         except ClientError as second:
             text += f"\nThe failure could not be recorded for ha status: {second}"

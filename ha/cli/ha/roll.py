@@ -25,6 +25,7 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.source.roll_record import ABANDON
 from ha.client.source.workers import require_running_cluster
+from ha.config.name_lists import listed
 from ha.rmd.io.mode import haresources_mode
 from ha.root import Root
 
@@ -53,10 +54,12 @@ def roll(
 
     For each node, the command rehearses its absence, moves its resources away, runs COMMAND there by ssh (or HA_SSH),
     and reboots it or reloads Heartbeat. The next node follows when this one is back, `ha status` shows no new problem,
-    and the --ready command succeeds. A COMMAND of one argument is a line for the shell.
+    replicas have caught up, and the --ready command succeeds. A COMMAND of one argument is a line for the shell.
 
-    On a terminal, the command asks before it begins. This node comes last, and another node rolls it. After a failure
-    or an interruption, run the same command again: it skips the nodes that are done.
+    Nodes with promoted instances come last. When it is this node's turn, another node takes over the roll.
+
+    On a terminal, the command asks before it begins. After a failure or an interruption, run the same command again:
+    it skips the nodes that are done.
     """
     if reboot and in_place:
         raise click.UsageError("--in-place excludes --reboot, which would stop the resources on the node")
@@ -97,7 +100,8 @@ def _abandon(whole: Roll, dry_run: bool) -> None:
 
 def _show_plan(plan: RollPlan, own: str, *, with_steps: bool) -> None:
     job = plan.job
-    json_answer.add_fields(order=plan.order, done=plan.record.done, finisher=plan.successor, finished=False)
+    finisher = plan.successor and plan.successor.node
+    json_answer.add_fields(order=plan.order, done=plan.record.done, finisher=finisher, finished=False)
     for warning in plan.warnings:
         terminal.warn(warning)
     if plan.record.done:
@@ -109,23 +113,32 @@ def _show_plan(plan: RollPlan, own: str, *, with_steps: bool) -> None:
         "run the command": job.command,
         "reboot it" if job.reboot else "reload Heartbeat": True,
         "wait until it is back, with no new problem": True,
+        "wait until as many replicas can be promoted as before": plan.promoted,
         "wait until the --ready command succeeds": job.ready,
     }
     terminal.line(f"For each of {', '.join(plan.order) or 'no nodes'}, in this order, the roll would:")
     for number, step in enumerate((text for text, is_taken in steps.items() if is_taken), 1):
         terminal.line(f"{number}. {step}", indent=2)
-    if plan.successor:
-        terminal.line(f"{plan.successor} would take these steps for {own}.")
+    for node in plan.order:
+        if names := [each.resource for each in plan.promoted if each.node == node]:
+            terminal.line(f"Promoted on {node}: {listed(names)}.")
+    if successor := plan.successor:
+        rest = ", and go on with the roll" if successor.later else ""
+        terminal.line(f"{successor.node} would take these steps for {own}{rest}.")
 
 
 def _run(whole: Roll, plan: RollPlan, steps: Callable[[Callable[[Event], None]], Steps], accept_problems: bool) -> None:
     done = list(plan.record.done)
+    successors: list[str] = []
 
     def report(event: Event) -> None:
         if event.kind == "output":
             terminal.line(event.text.expandtabs(), indent=4)
         else:
             terminal.line(Styled(f"{event.node}: ", "bold"), event.text)
+        if event.successor:
+            successors.append(event.successor)
+            json_answer.add_fields(finisher=successors[0])
         if event.kind == "done":
             done.append(event.node)
             json_answer.add_fields(done=done)
@@ -137,4 +150,5 @@ def _run(whole: Roll, plan: RollPlan, steps: Callable[[Callable[[Event], None]],
     if is_finished:
         terminal.line("All nodes are done.")
     else:
-        terminal.line(f"This machine reboots now, and {plan.successor} finishes the roll. For the outcome: ha status")
+        verb = "finishes" if len(set(plan.order) - set(done)) == 1 else "continues"
+        terminal.line(f"This machine reboots now, and {successors[0]} {verb} the roll. For the outcome: ha status")

@@ -28,6 +28,8 @@ class Absence(NamedTuple):
     """A sentence for each reason why a service would stay down."""
     unknown: Sequence[str] = ()
     """The primitives that need a promotion on a node on which their agent has set no promotion score."""
+    promotions: Sequence[tuple[str, str]] = ()
+    """Each primitive that would be promoted in place of an instance on the node, and where."""
 
 
 def rehearse_absence(baseline: Baseline, node: str) -> Absence:
@@ -50,7 +52,10 @@ def rehearse_absence(baseline: Baseline, node: str) -> Absence:
     outcomes = outcomes_of(baseline.resources, end, absent, 0)
     down = [each for each in outcomes if each.is_problem]
     unknown = [each.resource for each in outcomes if each.result == "unknown" and each.resource in end.unscored]
-    return Absence(_explained(down, cib, baseline.now_s, absent) if down else unreachable_after(outcomes, end), unknown)
+    obstacles = _explained(down, cib, baseline.now_s, absent) if down else unreachable_after(outcomes, end)
+    promoted = (each for each in outcomes if each.result == "promoted")
+    moves = [(each.resource, to) for each in promoted for to in each.promoted_after if to not in each.promoted_before]
+    return Absence(obstacles, unknown, moves)
 
 
 def _explained(down: list[Outcome], cib: EditedCib, now_s: int, absent: set[str]) -> list[str]:

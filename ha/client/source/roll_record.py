@@ -33,6 +33,10 @@ class NodeProgress(msgspec.Struct, frozen=True, omit_defaults=True):
     """The first step that is not finished."""
     boot_id: str = ""
     """The node's boot in which the command has ended."""
+    scores: dict[str, tuple[int, ...]] = {}
+    """For each promotable resource, the scores of its usable instances before. Release 0.3.0 drops them too."""
+    are_replicas_late: bool = False
+    """The wait for these scores has timed out, so the operator may give it up."""
 
 
 class Record(msgspec.Struct, frozen=True, omit_defaults=True):

@@ -82,8 +82,8 @@ def test_no_roll_begins_beside_another_or_beside_its_command():
 
 
 @pytest.mark.skipif(not STATEFUL.exists(), reason="Debian's resource-agents are not installed")
-@pytest.mark.release  # The gate moves a plain resource above, and tests the wait in tests/unit/roll.
-def test_a_database_is_promoted_on_the_other_node_before_the_command_runs():
+@pytest.mark.release  # The gate has this roll with reboots in tests/machines, and the wait in tests/unit/roll.
+def test_a_roll_that_is_typed_on_the_replica_promotes_it_before_the_primary_is_patched():
     with running(2, "vm") as cluster:
         file = cluster.folder / "db.yaml"
         file.write_text("resources: {db: {agent: 'ocf:heartbeat:Stateful', promotable: {}}}\n")
@@ -96,8 +96,9 @@ def test_a_database_is_promoted_on_the_other_node_before_the_command_runs():
         wait_for(lambda: roles() == ["master", "slave"], "the promotion", 60)
         script = 'echo "roles: n1=$(cat "$1" 2>/dev/null) n2=$(cat "$2" 2>/dev/null)"'
         arguments = ("--output-as", "json", "--", "sh", "-c", script, "sh", *map(str, states))
-        answer = json.loads(roll(cluster, "n1", *arguments).stdout)
-        assert (answer["done"], answer["finished"]) == (["n2", "n1"], True)
+        assert states[0].read_text().strip() == "master"
+        answer = json.loads(roll(cluster, "n2", *arguments).stdout)
+        assert (answer["done"], answer["finisher"], answer["finished"]) == (["n2", "n1"], "n1", True)
         seen = [line.strip() for line in answer["messages"] if line.startswith("    roles:")]
         assert seen == ["roles: n1=master n2=", "roles: n1= n2=master"]
         assert roles() == ["master", "slave"]

@@ -21,8 +21,9 @@ from ha.admin.kit import server
 from ha.admin.kit.lock import FOLDER, LOCK, cluster_lock
 from ha.admin.kit.peers import on_each
 from ha.admin.kit.shell import Shell
-from ha.admin.roll.handover import Node, Request
+from ha.admin.roll.handover import Request
 from ha.admin.roll.job import Job
+from ha.admin.roll.successor import Node
 from ha.apphbd.model import PLAYGROUND_MARKER
 from ha.ccm.msg import NodeList
 from ha.cli.ha.root_group import main
@@ -272,6 +273,15 @@ def test_the_successor_of_a_roll_has_the_lock_before_the_coordinator_ends(shells
         with locked(shells["n2"], continues=holder):
             coordinator.close()
             assert "`ha cluster roll` is running on n2" in refusal(shells["n1"])
+
+
+def test_a_coordinator_that_has_released_the_lock_can_get_the_roll_back(shells):
+    with locked(shells["n1"]) as first, locked(shells["n2"], continues=first.holder) as second:
+        first.release()
+        assert "`ha cluster roll` is running on n2" in refusal(shells["n3"])
+        with locked(shells["n1"], continues=second.holder):
+            second.release()
+            assert "`ha cluster roll` is running on n1" in refusal(shells["n3"])
 
 
 def test_the_successor_yields_only_to_another_command_than_its_coordinator(shells, node):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The last node of a roll, which another node rolls. The real server's output is replayed to the real client."""
+"""The node that runs a roll, which another node rolls. The real server's output is replayed to the real client."""
 
 import os
 import signal
@@ -8,9 +8,10 @@ import msgspec
 import pytest
 
 from ha.admin.kit.lock import Holder
-from ha.admin.roll.handover import Handover, Node, Request, print_event
+from ha.admin.roll.handover import Handover, Request
 from ha.admin.roll.job import Job
 from ha.admin.roll.steps import Event
+from ha.admin.roll.successor import Node, print_event
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.process.remote_shell import SSH_VARIABLE
@@ -29,7 +30,15 @@ class Successor(Node):
         self._steps = steps
 
     def serve(self, request):
-        self._steps(request, print_event)
+        return self._steps(request, print_event)
+
+
+class Lock:
+    holder = HOLDER
+    is_held = True
+
+    def release(self):
+        self.is_held = False
 
 
 @pytest.fixture(autouse=True)
@@ -43,12 +52,13 @@ def _own_signals_and_shell(monkeypatch):
 
 @pytest.fixture
 def served(capfdbinary):
-    def output(failure=None):
+    def output(failure=None, events=EVENTS, result=None):
         def take(request, report):
-            for event in EVENTS:
+            for event in events:
                 report(event)
             if failure is not None:
                 raise failure
+            return result
 
         reply = Successor(take).answer(REQUEST)
         return b"Welcome!" + capfdbinary.readouterr().out + reply.encode()
@@ -68,8 +78,32 @@ def test_the_successor_is_the_first_node_that_reaches_this_one(shell, handover):
     with pytest.raises(ClientError, match="n3 cannot reach n1: no answer"):
         handover.choose(["n3"])
     shell.unreachable.add("n3")
-    with pytest.raises(ClientError, match=r"n2 cannot reach n1: Permission denied\nn3 .*\nNothing was changed"):
+    with pytest.raises(ClientError, match=r"n2 cannot reach n1: Permission denied\nn3 cannot reach n1"):
         handover.choose(["n2", "n3"])
+
+
+def test_a_successor_that_goes_on_must_reach_the_later_nodes_and_be_reached_if_it_is_one(shell, handover):
+    shell.let("n2", "ssh -o BatchMode=yes -- n3 true", 255, b"Permission denied\n")
+    assert handover.choose(["n2", "n3"], later=["n3"]) == "n3"
+    shell.let("n1", "ssh -o BatchMode=yes -- n3 true", 255, b"needs the agent\n")
+    with pytest.raises(ClientError, match="n2 cannot reach n3: Permission denied\nn1 cannot reach n3: needs the agent"):
+        handover.choose(["n2", "n3"], later=["n3"])
+
+
+@pytest.mark.parametrize("result", [True, False])
+def test_a_successor_that_goes_on_gets_the_lock_and_its_reboots_of_others_are_followed(shell, served, result):
+    events, lock, shown = [Event("n3", "rebooting", "reboot"), Event("n3", "done", "done")], Lock(), []
+    shell.let("n2", SERVER, prints=served(events=events, result=result))
+    shell.root = Root("")
+    assert Handover(shell).hand_over("n2", JOB, lock, shown.append, later=["n3"]) == result
+    assert shown == events and not lock.is_held
+    assert msgspec.json.decode(shell.roots["n2"].path("/input").read_bytes(), type=Request).goes_on
+
+
+def test_a_successor_that_has_not_gone_on_is_no_success(shell, handover, served):
+    shell.let("n2", SERVER, prints=served())
+    with pytest.raises(ClientError, match="n2 has an earlier release, and has stopped after n1"):
+        handover.hand_over("n2", JOB, Lock(), print, later=["n3"])
 
 
 def test_the_successor_uses_the_operators_remote_shell_without_the_forwarded_agent(shell, handover, monkeypatch):
@@ -84,7 +118,7 @@ def test_the_successor_uses_the_operators_remote_shell_without_the_forwarded_age
 def test_the_successor_gets_the_whole_job_and_its_progress_is_shown(shell, handover, served):
     shell.let("n2", SERVER, prints=served())
     shown, shell.script_s = [], 5 * JOB.timeout_s  # the timeout is for each step
-    assert handover.hand_over("n2", JOB, HOLDER, shown.append)
+    assert handover.hand_over("n2", JOB, Lock(), shown.append)
     assert (shown, shell.roots["n2"].path("/input").read_bytes()) == (EVENTS, REQUEST)
 
 
@@ -92,14 +126,14 @@ def test_the_command_ends_just_before_its_own_machine_reboots(shell, served):
     shell.let("n2", SERVER, prints=served())
     shown = []
     shell.root = Root("")
-    assert not Handover(shell).hand_over("n2", JOB, HOLDER, shown.append)
+    assert not Handover(shell).hand_over("n2", JOB, Lock(), shown.append)
     assert shown == EVENTS[:2]
 
 
 def test_the_successors_failure_is_that_of_the_roll(shell, handover, served):
     shell.let("n2", SERVER, prints=served(ClientError(Exit.TIMEOUT, "stopped at n1", "see ha status")))
     with pytest.raises(ClientError, match="stopped at n1") as failure:
-        handover.hand_over("n2", JOB, HOLDER, print)
+        handover.hand_over("n2", JOB, Lock(), print)
     assert (failure.value.code, failure.value.remedy) == (Exit.TIMEOUT, "see ha status")
 
 
@@ -107,13 +141,13 @@ def test_a_node_of_release_0_3_0_sends_no_holder_and_no_remedy(shell, handover):
     assert msgspec.json.decode(b'{"node":"n1","job":{}}', type=Request) == Request("n1", Job())
     shell.let("n2", SERVER, prints=b'\n{"answer":null,"failure":[1,"stopped at n1"]}\n')
     with pytest.raises(ClientError, match=r"^stopped at n1$"):
-        handover.hand_over("n2", JOB, HOLDER, print)
+        handover.hand_over("n2", JOB, Lock(), print)
 
 
 def test_a_node_whose_result_has_not_arrived_is_not_done(shell, handover, served):
     shell.let("n2", SERVER, 255, served().rstrip().rpartition(b"\n")[0] + b"\nConnection reset\n")
     with pytest.raises(ClientError, match=r"no result for n1 from n2: .*Connection reset"):
-        handover.hand_over("n2", JOB, HOLDER, print)
+        handover.hand_over("n2", JOB, Lock(), print)
 
 
 def test_the_successor_goes_on_when_its_connection_is_lost():

@@ -4,8 +4,10 @@
 import copy
 from collections import Counter
 
+from ha.admin.roll.replicas import Instance
 from ha.admin.roll.run import Roll
 from ha.admin.roll.steps import Steps
+from ha.cib.language.scores import INFINITY
 from ha.client.errors import ClientError
 from ha.client.problems import error, warning
 from ha.client.rehearsal.absence import Absence
@@ -19,7 +21,6 @@ class Killed(BaseException):
 
 class World:
     can_reboot = True
-    holder = None
 
     def __init__(self, names=("n1", "n2", "n3")):
         self.names, self.own = list(names), "n1"
@@ -30,6 +31,11 @@ class World:
         self.on_command = lambda node: None
         self.lag = Counter()
         self.sentence = str
+        self.earlier = set()
+        """The nodes of release 0.3.0."""
+        self.primaries, self.next_primaries = {}, {}
+        """For each database, which runs on all nodes: its primary's node, and the nodes that it prefers after that."""
+        self.resync_s, self.current_at = 0, Counter()
 
     def roll(self, job, on="n1", **options):
         here = self._seen_from(on)
@@ -84,17 +90,43 @@ class World:
         return []
 
     def rehearse(self, names):
-        return {name: Absence(self.obstacles.get(name, ()), self.unknown_promotions.get(name, ())) for name in names}
+        return {
+            name: Absence(self.obstacles.get(name, ()), self.unknown_promotions.get(name, ()), self._promotions(name))
+            for name in names
+        }
+
+    def _promotions(self, leaving):
+        return [
+            (name, next(each for each in self.next_primaries.get(name, self.names) if each != leaving))
+            for name, node in self.primaries.items()
+            if node == leaving
+        ]
+
+    def instances(self):
+        scores = {node: 100 * (self.monotonic() >= self.current_at[node]) for node in self.names}
+        return [
+            Instance(name, node, node == primary, INFINITY if node == primary else scores[node])
+            for name, primary in self.primaries.items()
+            for node in self.names
+            if node not in self.standby
+        ]
+
+    def able_to_go_on(self, names):
+        return [name for name in names if name not in self.earlier]
 
     def is_in_standby(self, node):
         return node in self.standby
 
     def begin_standby(self, node):
         self.standby.add(node)
+        for name, successor in self._promotions(node):
+            self.primaries[name] = successor
+            self.log.append(("promote", successor))
         self._changed("standby", node)
 
     def end_standby(self, node):
         self.standby.discard(node)
+        self.current_at[node] = self.monotonic() + self.resync_s if self.resync_s else self.current_at[node]
         self._changed("online", node)
 
     def load(self):
@@ -153,10 +185,12 @@ class World:
 
     # The handover
 
-    def choose(self, others):
-        return others[0]
+    def choose(self, candidates, later=()):
+        return candidates[0]
 
-    def hand_over(self, successor, job, holder, report):
+    def hand_over(self, successor, job, lock, report, later=()):
+        assert not (later and successor in self.earlier)
         there = self._seen_from(successor)
-        Steps(job, there, there, report, there).roll_node(self.own)
-        return True
+        steps = Steps(job, there, there, report, there)
+        record = steps.roll_node(self.own)
+        return not later or Roll(there, there, there, there).roll_pending(job, record, steps, report)

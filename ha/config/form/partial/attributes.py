@@ -54,7 +54,7 @@ def _spread(plain: Draft, old: Element) -> list[Draft]:
     given = {pair.attributes.get("name") for pair in plain.children}
     drafts: dict[Element, Draft] = {}
     for pair in plain.children:
-        name = pair.attributes.get("name")
+        name = pair.attributes.get("name", "")
         if plain.tag == "cluster_property_set" and name in BY_NAME:  # the cluster may have another name of the option
             present = next((each for each in BY_NAME[name].names if each in homes), name)
             name = pair.attributes["name"] = name if present in given else present

@@ -1,0 +1,99 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Where instances are promoted, and which others could take over.
+
+Problem. A replica runs long before it has caught up. The next node might then take the only current copy along.
+
+Rule. After a node's return, each promotable resource must have as many usable instances as before. An instance is
+usable if it is promoted, or has a positive promotion score and no ban on that role, such as DRBD's handler sets. The
+score must reach half of its former value, because DRBD's agent sets a small one during a resync, and other agents
+subtract the lag. Nodes are not compared: a database may have chosen another synchronous replica in the meantime.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from ha.cib.language.node_names import node_key
+from ha.cib.language.scores import INFINITY, MINUS_INFINITY
+from ha.pe.core.constraints.section import read_constraints
+from ha.pe.core.instances.promotion import promotion_score
+from ha.pe.core.reading import read
+from ha.pe.model.cluster import Cluster, Node, Resource
+from ha.pe.model.roles import Role
+from ha.pe.view import disabled, is_there, primitives
+
+
+class Instance(NamedTuple):
+    """A running instance of a promotable resource."""
+
+    resource: str
+    node: str
+    """The node whose reboot stops it. For an instance in a guest or a container, that is the host."""
+    is_promoted: bool
+    score: int
+    """INFINITY if it is promoted, and 0 if it cannot be promoted."""
+
+
+def promotable_instances(cluster: Cluster) -> list[Instance]:
+    """Return the instances of all enabled promotable resources."""
+    if not any(each.top.promotable for each in primitives(cluster.resources)):
+        return []
+    cluster = read(cluster.document.root, cluster.now, histories=cluster.histories)
+    read_constraints(cluster)
+    found = []
+    for clone in dict.fromkeys(each.top for each in primitives(cluster.resources) if each.top.promotable):
+        for instance in (each for each in clone.children if not each.removed and not disabled(each)):
+            parts = list(primitives([instance]))
+            is_promoted = any(each.orig_role is Role.PROMOTED for each in parts)
+            for node in filter(is_there, dict.fromkeys(node for each in parts for node in each.active)):
+                score = INFINITY if is_promoted else _replica_score(clone, instance, node)
+                found.append(Instance(instance.xml_id, _host(node), is_promoted, score))
+    return found
+
+
+def _replica_score(clone: Resource, instance: Resource, node: Node) -> int:
+    owners = (clone.outermost, clone, instance)
+    places = (
+        place for owner in owners for each in owner.locations if each.role is Role.PROMOTED for place in each.candidates
+    )
+    is_banned = any(place.score <= MINUS_INFINITY and _host(place.node) == _host(node) for place in places)
+    return 0 if is_banned or instance.failed else max(0, promotion_score(instance, node)[0])
+
+
+def _host(node: Node) -> str:
+    launcher = node.remote.launcher if node.remote is not None else None
+    return node_key(next((each.name for each in launcher.active), node.name) if launcher else node.name)
+
+
+def usable_scores(instances: Sequence[Instance]) -> dict[str, tuple[int, ...]]:
+    """Return the scores of each resource's usable instances, the highest first."""
+    found: dict[str, tuple[int, ...]] = {}
+    for each in sorted(instances, key=lambda each: -each.score):
+        if each.score > 0:
+            found[each.resource] = (*found.get(each.resource, ()), each.score)
+    return found
+
+
+def lagging(before: Mapping[str, Sequence[int]], instances: Sequence[Instance]) -> list[str]:
+    """Return the resources that have not regained the `usable_scores` of before.
+
+    Only running instances count. The status reports one that does not run, and no wait would bring it back.
+    """
+    found = []
+    for resource, scores in before.items():
+        now = sorted((each.score for each in instances if each.resource == resource), reverse=True)
+        if any(2 * score < former for score, former in zip(now, scores, strict=False)):
+            found.append(resource)
+    return found
+
+
+def last_replica_warnings(instances: Sequence[Instance], node: str) -> Iterator[str]:
+    """Yield a sentence for each resource whose only usable replica is on this node."""
+    for resource in dict.fromkeys(each.resource for each in instances if each.is_promoted):
+        replicas = (each for each in instances if each.resource == resource and not each.is_promoted)
+        if {each.node for each in replicas if each.score > 0} == {node}:
+            yield (
+                f"{node} has the only replica of {resource} that can be promoted. Until a replica is ready again, "
+                f"{resource} cannot fail over, and writes wait if they need a replica's confirmation"
+            )
