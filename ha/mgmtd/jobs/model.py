@@ -57,9 +57,10 @@ class Operation(Struct, frozen=True, tag=True):
 
 
 class Yaml(Struct, frozen=True, tag=True):
-    """A configuration to apply."""
+    """A configuration to apply, or to `merge` entry by entry."""
 
     data: bytes
+    merge: bool = False
 
 
 class PlanJob(Struct, frozen=True, tag=True):
@@ -90,6 +91,7 @@ class RehearsalJob(Struct, frozen=True, tag=True):
 
     data: bytes
     lose: int
+    merge: bool = False
 
 
 class ReadJob(Struct, frozen=True, tag=True):

@@ -97,7 +97,7 @@ class Work:
             return model.Document(msgspec.Raw(msgspec.json.encode(document)), etag_of(cib))
         if isinstance(job, PlanJob):
             return self._dry_run(self._subject(job.subject, cib), job.tags)
-        form = self._form(job.data, cib) if job.data else None
+        form = self._form(Yaml(job.data, job.merge), cib) if job.data else None
         with unwound_by_signals():  # so that the workers' semaphores are removed
             report = rehearse(self._root, form, lose=job.lose, on_progress=lambda *at: self._send(model.Progress(*at)))
         problems = tuple(replace(each, text=self._masked(each.text)) for each in report.problems)
@@ -184,13 +184,13 @@ class Work:
         return cib
 
     def _subject(self, subject: Operation | Yaml, cib: Element) -> Operation | Form:
-        return self._form(subject.data, cib) if isinstance(subject, Yaml) else subject
+        return self._form(subject, cib) if isinstance(subject, Yaml) else subject
 
-    def _form(self, data: bytes, cib: Element) -> Form:
+    def _form(self, text: Yaml, cib: Element) -> Form:
         try:
-            form = replace(parse_form(data, SOURCE), is_remote=True)
+            form = replace(parse_form(text.data, SOURCE, merge=text.merge), is_remote=True)
         except ClientError:
-            self._secrets |= masked_cib.secrets_of_yaml(data.decode(errors="replace"))
+            self._secrets |= masked_cib.secrets_of_yaml(text.data.decode(errors="replace"))
             raise
         self._secrets |= masked_cib.secrets_of_form(form, declared_secrets(self._root, cib))
         return form

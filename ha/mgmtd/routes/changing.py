@@ -21,6 +21,7 @@ MAX_WAIT_S = 600
 
 AnyRequest = Request[Any, Any, Any]
 IfMatch = Annotated[str | None, HeaderParameter(name="If-Match", description="The ETag of a plan or of /v1/config.")]
+Merge = Annotated[bool, QueryParameter(description="Keep the entries that the body lacks, as PATCH /v1/config does.")]
 
 PLAN_ANSWERS = {
     409: ResponseSpec(Failure, description="Refused, or another change is in progress.", generate_examples=False),

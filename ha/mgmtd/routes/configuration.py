@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from typing import Annotated, Literal
 
-from litestar import Response, Router, get, post, put
+from litestar import Response, Router, get, patch, post, put
 from litestar.di import NamedDependency
 from litestar.openapi import ResponseSpec
 from litestar.params import QueryParameter
@@ -18,7 +18,7 @@ from ha.mgmtd.jobs.running import Slots, answer_of
 from ha.mgmtd.node import Node
 from ha.mgmtd.openapi import YAML, YamlBody
 from ha.mgmtd.routes import changing
-from ha.mgmtd.routes.changing import AnyRequest, IfMatch, Mode
+from ha.mgmtd.routes.changing import AnyRequest, IfMatch, Merge, Mode
 from ha.mgmtd.security.access import needs
 
 GroupForm = Annotated[
@@ -51,8 +51,8 @@ def configuration_routes(node: Node, changes: Changes) -> Router:
         "/v1/plan", status_code=200, summary="Plan a configuration, and change nothing",
         opt=needs(Role.ADMIN, changes=False), responses=changing.PLAN_ANSWERS, operation_class=YamlBody,
     )  # fmt: skip
-    async def plan(request: AnyRequest, if_match: IfMatch = None) -> Response[Change]:
-        job = PlanJob(Yaml(await request.body()), changing.tags_of(if_match))
+    async def plan(request: AnyRequest, merge: Merge = False, if_match: IfMatch = None) -> Response[Change]:
+        job = PlanJob(Yaml(await request.body(), merge), changing.tags_of(if_match))
         return changing.response_of(await changes.plan(job))
 
     @put(
@@ -63,4 +63,11 @@ def configuration_routes(node: Node, changes: Changes) -> Router:
         require_if_match(mode, "GET /v1/config")
         return await changing.carry_out(changes, Yaml(await request.body()), mode)
 
-    return Router("/", route_handlers=[export, plan, apply])
+    @patch(
+        "/v1/config", summary="Add entries, or replace those of their names", opt=needs(Role.ADMIN),
+        dependencies=changing.MODE, responses=changing.CHANGE_ANSWERS, operation_class=YamlBody,
+    )  # fmt: skip
+    async def merge_entries(request: AnyRequest, mode: NamedDependency[Mode]) -> Response[Change]:
+        return await changing.carry_out(changes, Yaml(await request.body(), merge=True), mode)
+
+    return Router("/", route_handlers=[export, plan, apply, merge_entries])

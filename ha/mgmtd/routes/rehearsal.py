@@ -19,7 +19,7 @@ from ha.mgmtd.jobs.model import Progress, RehearsalJob, Rehearsed
 from ha.mgmtd.jobs.running import started
 from ha.mgmtd.node import Node
 from ha.mgmtd.openapi import OptionalYamlBody
-from ha.mgmtd.routes.changing import AnyRequest, refuse_other_parameters
+from ha.mgmtd.routes.changing import AnyRequest, Merge, refuse_other_parameters
 from ha.mgmtd.security.access import caller_of, needs
 
 Lose = Annotated[int, QueryParameter(ge=1, le=32, description="The most nodes that are lost at once.")]
@@ -67,9 +67,9 @@ def rehearsal_routes(node: Node) -> Router:
         "/v1/rehearse", status_code=200, summary="Rehearse failures, as `ha rehearse` does", responses=_ANSWERS,
         operation_class=OptionalYamlBody,
     )  # fmt: skip
-    async def rehearse(request: AnyRequest, lose: Lose = 1) -> Report:
-        refuse_other_parameters(request, "lose")
-        job = RehearsalJob(await request.body(), lose)
+    async def rehearse(request: AnyRequest, lose: Lose = 1, merge: Merge = False) -> Report:
+        refuse_other_parameters(request, "lose", "merge")
+        job = RehearsalJob(await request.body(), lose, merge)
         if rehearsals.running is not None:
             cause = f"{rehearsals.running.by} is running a rehearsal; GET /v1/rehearse shows its progress"
             raise ApiError(409, "busy", cause, {"Retry-After": "5"})

@@ -130,6 +130,11 @@ def test_the_configuration_is_edited_through_its_masks(api, cluster):
     answer(put(api, shown.text, etag), 412)
     assert 'score="60"' in stored(cluster)
 
+    entry = "resources: {extra: {agent: Dummy}}"
+    for response in (api.post("/v1/plan?merge=true", content=entry), api.patch("/v1/config", content=entry)):
+        assert [(each["action"], each["name"]) for each in answer(response)["differences"]] == [("add", "extra")]
+    assert PASSWORD in stored(cluster) and 'id="extra"' in stored(cluster)
+
 
 def test_a_node_is_fenced_in_the_tokens_name_and_confirmed_only_once_it_is_lost(api, cluster):
     refused = api.post("/v1/nodes/n2/confirm?dry_run=true")

@@ -61,6 +61,7 @@ ROUTES = {
     },
     "POST /v1/plan": ("admin", 422),
     "PUT /v1/config": ("admin", 400),
+    "PATCH /v1/config": ("admin", 400),
     "GET /v1/rehearse": ("admin", 200),
     "POST /v1/rehearse": ("admin", 400),
 }

@@ -188,7 +188,31 @@ def test_the_refusal_of_a_file_with_one_new_resource_names_what_it_would_delete(
     monkeypatch.setenv("CIB_file", str(tmp_path / "cib.xml"))
     result = CliRunner().invoke(main, ["apply", str(tmp_path / "new.yaml")])
     assert result.exit_code != 0
-    assert "would delete A, B" in result.stderr
+    assert "would delete A, B" in result.stderr and "ha apply --merge FILE" in result.stderr
+
+
+def test_a_merged_file_keeps_the_other_resources_also_as_a_saved_plan(tmp_path, monkeypatch) -> None:
+    (tmp_path / "cib.xml").write_bytes(cib(resources=primitive("A")))
+    (tmp_path / "new.yaml").write_text("resources: {new: {agent: Dummy}}\n")
+    monkeypatch.setenv("CIB_file", str(tmp_path / "cib.xml"))
+    monkeypatch.chdir(tmp_path)
+
+    def run(line: str, code: int = 0) -> str:
+        result = CliRunner().invoke(main, line.split())
+        assert result.exit_code == code, result.output
+        return result.output
+
+    assert "add --merge" in run("apply new.yaml", 107)
+    assert run("plan --merge new.yaml") == run("plan --merge --file new.yaml")
+    assert "--merge needs a YAML file" in run("plan --merge --edit", 2)
+    run("plan --merge --file new.yaml --save saved.json")
+    assert "cannot be merged" in run("apply --merge saved.json", 64)
+    assert "only YAML can be merged" in run("apply --merge cib.xml", 65)
+    run("apply saved.json")
+    assert run("apply --merge new.yaml") == "Nothing to change.\n"
+    assert run("resource show A").startswith("A:")
+    (tmp_path / "new.yaml").write_text("resources: {new: {group: [member: {agent: Dummy}]}}\n")
+    assert "add --merge" not in run("apply --merge new.yaml", 107)
 
 
 def test_the_json_of_apply_has_the_plan_and_says_whether_it_was_written(tmp_path, monkeypatch) -> None:

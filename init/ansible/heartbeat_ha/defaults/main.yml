@@ -4,6 +4,7 @@ heartbeat_ha_group: heartbeat
 heartbeat_ha_package: ""
 heartbeat_ha_extra_packages: [resource-agents, fence-agents]
 heartbeat_ha_config: ""
+heartbeat_ha_merge: false
 heartbeat_ha_layer: heartbeat
 heartbeat_ha_profile: default
 heartbeat_ha_directives: []

@@ -25,6 +25,10 @@ argument_specs:
         description: The cluster's YAML file on the control node. It is not a template. Without it, nothing is applied.
         type: str
         default: ""
+      heartbeat_ha_merge:
+        description: Whether to keep the entries that the file lacks, as `ha apply --merge` does.
+        type: bool
+        default: false
       heartbeat_ha_layer:
         description: The cluster layer.
         type: str

@@ -10,7 +10,7 @@
     _ha_run: >-
       {% if ansible_check_mode and not _ha_host.is_running %}
       CIB_file={{ 'trial' if _ha_plan.creates else '' }}/var/lib/heartbeat/crm/cib.xml{% endif %}
-      {{ _ha }} apply --dry-run {{ _ha_plan.new_nodes if ansible_check_mode else '' }} {{ _ha_file }}
+      {{ _ha }} {{ _ha_apply }} --dry-run {{ _ha_plan.new_nodes if ansible_check_mode else '' }} {{ _ha_file }}
 
 - name: Show the plan of the file
   ansible.builtin.debug:
@@ -43,13 +43,13 @@
       vars:
         _ha_title: Store the file's secrets
         _ha_here: true
-        _ha_run: "{{ _ha }} apply --secrets-only {{ _ha_file }}"
+        _ha_run: "{{ _ha }} {{ _ha_apply }} --secrets-only {{ _ha_file }}"
 
     - ansible.builtin.import_tasks: step.yml
       vars:
         _ha_title: Apply the file
         _ha_here: "{{ _ha_is_first }}"
-        _ha_run: "{{ _ha }} apply --yes --timeout {{ heartbeat_ha_timeout | int }}s {{ _ha_file }}"
+        _ha_run: "{{ _ha }} {{ _ha_apply }} --yes --timeout {{ heartbeat_ha_timeout | int }}s {{ _ha_file }}"
 
     # After a failed or interrupted run, `ha apply` has nothing to change, and succeeds whatever the resources do.
     - ansible.builtin.import_tasks: step.yml

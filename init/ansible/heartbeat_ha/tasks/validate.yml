@@ -17,5 +17,5 @@
     _ha_run: >-
       {{ _ha }} {% if _ha_plan.creates %}cluster init {{ _ha_plan.init }}
       --self {{ _ha_plan.names[inventory_hostname] | quote }} --dry-run --cib
-      {% else %}apply --dry-run {{ _ha_plan.new_nodes }}{% endif %} {{ _ha_file }}
+      {% else %}{{ _ha_apply }} --dry-run {{ _ha_plan.new_nodes }}{% endif %} {{ _ha_file }}
   when: not ansible_check_mode

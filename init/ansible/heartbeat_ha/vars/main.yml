@@ -14,6 +14,7 @@ _ha_packages: >-
      + ['iproute2'] + (['corosync'] if heartbeat_ha_layer == 'corosync' else []) }}
 _ha_folder: "{{ _ha_made.stdout }}"
 _ha_file: "{{ ('./' ~ heartbeat_ha_config | basename) | quote }}"
+_ha_apply: "apply{{ ' --merge' if heartbeat_ha_merge | bool else '' }}"
 # The first host of the plan is a member of the cluster, or creates it.
 _ha_is_first: "{{ inventory_hostname == _ha_plan.hosts[0] }}"
 # Check mode installs nothing, so it runs the command from the unpacked package.
