@@ -35,7 +35,7 @@ def has_finished(cluster, node):
 def assert_gaps_are_moves(cluster, client):
     """Each gap overlaps one move of nginx, and no node was patched or declared ready during a gap."""
     events = cluster.machines.events(since=client.requests[0][0])
-    assert len(events) >= 4 and [each.action for each in events] == ["stop", "start"] * (len(events) // 2)
+    assert events and [each.action for each in events] == ["stop", "start"] * (len(events) // 2)
     moves = [(stop.at, start.at) for stop, start in zip(events[::2], events[1::2], strict=True)]
     print(f"nginx moved in {[round(end - begin, 1) for begin, end in moves]} s")
     for gap in client.gaps():

@@ -94,6 +94,6 @@ def last_replica_warnings(instances: Sequence[Instance], node: str) -> Iterator[
         replicas = (each for each in instances if each.resource == resource and not each.is_promoted)
         if {each.node for each in replicas if each.score > 0} == {node}:
             yield (
-                f"{node} has the only replica of {resource} that can be promoted. Until a replica is ready again, "
+                f"the only replica of {resource} that can be promoted is on {node}. Until a replica is ready again, "
                 f"{resource} cannot fail over, and writes wait if they need a replica's confirmation"
             )

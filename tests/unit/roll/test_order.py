@@ -132,6 +132,6 @@ def test_the_last_replica_is_announced_before_the_roll_and_before_its_standby(ca
     assert not plan_of(world_with(db="n1")).warnings
     world = world_with(NODES[:2], db="n1")
     (warning,) = plan_of(world).warnings
-    assert warning.startswith("n2 has the only replica of db that can be promoted.")
+    assert warning.startswith("the only replica of db that can be promoted is on n2.")
     world.roll(REBOOT)
     assert warning in capsys.readouterr().out.splitlines()[0]
