@@ -46,18 +46,22 @@ class MariaDB:
     errors = (pymysql.Error,)
 
     def write(self, number: int) -> None:
-        with pymysql.connect(**self.connection, autocommit=True) as connection, connection.cursor() as cursor:
+        with self._connect() as connection, connection.cursor() as cursor:
             cursor.execute(INSERT, [number])
 
     def stored(self) -> set[int]:
-        with pymysql.connect(**self.connection) as connection, connection.cursor() as cursor:
+        with self._connect() as connection, connection.cursor() as cursor:
             cursor.execute(SELECT)
             return {number for (number,) in cursor}
 
     def await_answer(self, connected: threading.Event) -> None:
-        with pymysql.connect(**self.connection) as connection, connection.cursor() as cursor:
+        with self._connect() as connection, connection.cursor() as cursor:
             connected.set()
             cursor.execute(f"SELECT SLEEP({SLOW_S})")
+
+    def _connect(self) -> pymysql.Connection:
+        """With TLS, PyMySQL would load the machine's certificates each time, which takes 70 ms of processor time."""
+        return pymysql.connect(**self.connection, autocommit=True, ssl_disabled=True)
 
 
 @dataclass(frozen=True)
