@@ -1,0 +1,274 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Follows docs/howto/mariadb.md while a client writes. No confirmed write may be lost."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator
+
+import pytest
+
+from ha.log_events import OperationFinished
+from tests.lab.hosts import now, wait_until
+from tests.lab.machines import images
+from tests.lab.writing_client import WritingClient, writing
+from tests.machines import mariadb_recipe as recipe
+from tests.machines.cluster import TIMEOUT_S, Cluster
+from tests.machines.mariadb_recipe import await_healthy, between, primaries, query
+from tests.machines.recipes import await_no_warning, holders, in_use
+from tests.machines.witness import logged_events
+from tests.real.support.false_alarms import assert_no_false_alarm
+
+# The gate loses a primary whose replicas differ in tests/peers/manual/test_databases.py.
+pytestmark = pytest.mark.release
+
+WRITE_EVERY_S = 0.25
+ADD, CONNECT = "Add MariaDB to the cluster", "Connect the clients"
+SWITCH, RETURN = "Switch over to another node", "When a node returns"
+LOSSES, SETTINGS = "What can be lost, and what safety costs", "Settings"
+KILL_SERVER = "kill -KILL $(cat /run/mysqld/mysqld.pid)"
+
+
+@contextlib.contextmanager
+def database() -> Iterator[Cluster]:
+    """Yield a cluster with the recipe. A fenced machine stays off until the test turns it on."""
+    with in_use(images.with_product(recipe.servers())) as cluster:
+        cluster.switch.boots_machines = False
+        recipe.prepare(cluster)
+        recipe.reader(cluster).follow(between(ADD, CONNECT))
+        recipe.finish(cluster)
+        yield cluster
+
+
+@contextlib.contextmanager
+def losing_no_write(cluster: Cluster) -> Iterator[WritingClient]:
+    with writing(cluster.machines.network, recipe.service(), WRITE_EVERY_S) as client:
+        yield client
+    assert not client.lost()
+    await_healthy(cluster)
+    checksums = "CHECKSUM TABLE shop.numbers"
+    wait_until(lambda: len({query(cluster, name, checksums) for name in cluster.nodes}) == 1, TIMEOUT_S, every=1)
+
+
+def roles(cluster: Cluster) -> list[str]:
+    """Wait until the servers are healthy, and return the primary's node and then the others."""
+    primary = await_healthy(cluster)
+    return sorted(cluster.nodes, key=lambda name: name != primary)
+
+
+def cut_replication(cluster: Cluster, primary: str, *replicas: str, verb: str = "add") -> None:
+    """Drop what the primary's server sends to these nodes, until its next boot. The cluster's own packets pass."""
+    for name in replicas:
+        cluster.run(primary, f"ip rule {verb} to {cluster[name].address} ipproto tcp sport 3306 blackhole")
+
+
+def stop_applying(cluster: Cluster, replica: str) -> None:
+    """Lock the table, so that the replica receives and confirms writes without applying them."""
+    cluster.run(replica, "systemd-run --collect --unit lock mariadb -e 'LOCK TABLES shop.numbers READ; DO SLEEP(3600)'")
+    await_threads(cluster, replica, "state = 'Waiting for table metadata lock'")
+
+
+def await_threads(cluster: Cluster, node: str, condition: str, count: int = 1) -> None:
+    sql = f"SELECT COUNT(*) >= {count} FROM information_schema.processlist WHERE {condition}"
+    wait_until(lambda: query(cluster, node, sql, check=False) == "1", TIMEOUT_S, every=0.5, what=condition)
+
+
+def assert_commits_wait(cluster: Cluster, client: WritingClient, primary: str) -> None:
+    """Wait until commits have waited for longer than MariaDB's default of 10 s, and assert that none has passed."""
+    since = now()
+    await_threads(cluster, primary, "user = 'client' AND time > 11", 3)
+    assert client.count_since(since) == 0
+
+
+def await_problem(cluster: Cluster, node: str, text: str) -> None:
+    def is_reported() -> bool:
+        return any(text in each["text"] for each in cluster.status(node)["problems"])
+
+    wait_until(is_reported, TIMEOUT_S, every=2, what=f"a problem with '{text}'")
+
+
+def lose(cluster: Cluster, node: str) -> None:
+    """Cut a machine's power, and wait until it is fenced."""
+    cluster.to_be_fenced.append(node)
+    cluster[node].power_off()
+    cluster.await_nodes([name for name in cluster.nodes if name != node])
+
+
+def power_on(cluster: Cluster, *nodes: str) -> None:
+    boots = {name: cluster[name].boots for name in nodes}
+    for name in nodes:
+        cluster[name].power_on()
+    for name in nodes:
+        cluster[name].await_boot(after=boots[name])
+
+
+def crash_replica(cluster: Cluster, node: str) -> None:
+    """Kill a replica's server, and wait until the cluster has restarted it."""
+    pid_file = "cat /run/mysqld/mysqld.pid"
+    before = cluster.run(node, f"{pid_file}; {KILL_SERVER}")
+    wait_until(lambda: cluster[node].run(pid_file, check=False).stdout not in ("", before), TIMEOUT_S, every=1)
+    cluster.run(node, "crm_resource --wait")
+
+
+def assert_no_promotion_without(cluster: Cluster, node: str, *missing: str) -> None:
+    await_problem(cluster, node, f"only on a server that does not answer: {' '.join(sorted(missing))}")
+    cluster.run(node, "crm_resource --wait")
+    assert primaries(cluster) == []
+
+
+def promotions(cluster: Cluster) -> int:
+    events = (event for machine in cluster.machines for event in logged_events(machine))
+    return sum(isinstance(event, OperationFinished) and event.operation == "promote" for event in events)
+
+
+def test_a_switchover_a_power_cut_and_a_roll() -> None:
+    with database() as cluster, losing_no_write(cluster) as client:
+        switchover, roll = between(SWITCH, RETURN)
+        _, second, _ = roles(cluster)
+        await_no_warning(cluster)
+        assert_no_false_alarm(cluster["n1"])
+        assert not cluster.status("n1")["unchecked"]
+
+        with client.waiting("switchover"), client.measuring("switchover"):
+            recipe.reader(cluster, {"mariadb n2": f"mariadb {second}"}).follow([switchover])
+        assert await_healthy(cluster) == second
+        assert holders(cluster, recipe.ADDRESS) == [second]
+
+        with client.waiting("power cut"), client.measuring("power cut"):
+            lose(cluster, second)
+        power_on(cluster, second)
+        primary = await_healthy(cluster)
+        assert primary != second
+        await_no_warning(cluster)
+
+        before, boots = promotions(cluster), {name: cluster[name].boots for name in cluster.nodes}
+        with client.measuring("roll"):
+            recipe.reader(cluster).follow([roll], on=second)
+            for name in cluster.nodes:
+                wait_until(lambda name=name: cluster[name].boots > boots[name], 5 * TIMEOUT_S, every=1, what="a reboot")
+                cluster[name].await_boot()
+            assert await_healthy(cluster) != primary
+        cluster.settle()
+        await_no_warning(cluster)
+        assert promotions(cluster) == before + 1
+        print(f"waiting requests were released after {client.releases_s} s")
+
+
+def test_replication_is_cut_before_the_primary_is_lost() -> None:
+    with database() as cluster, losing_no_write(cluster) as client:
+        # The successor lacks writes, the other replica has not applied them, and the last commits have reached neither.
+        primary, behind, ahead = roles(cluster)
+        cut_replication(cluster, primary, behind)
+        stop_applying(cluster, ahead)
+        await_problem(cluster, primary, f"cannot log in to the primary on {primary}")
+        client.await_writes()
+        cut_replication(cluster, primary, ahead)
+        assert_commits_wait(cluster, client, primary)
+        cluster.run(ahead, f"ha resource ban mariadb {ahead} --promoted")
+        lose(cluster, primary)
+        source = "SHOW SLAVE STATUS"
+        wait_until(lambda: f"\t{ahead}\t" in query(cluster, behind, source), TIMEOUT_S, every=1, what="a catch-up")
+        assert primaries(cluster) == []
+        cluster.run(ahead, "systemctl stop lock")
+        client.await_writes()
+        assert primaries(cluster) == [behind]
+        assert not client.lost()
+        power_on(cluster, primary)
+        cluster.run(ahead, "ha resource clear mariadb")
+        assert await_healthy(cluster) == behind
+        assert "truncated binlog" in cluster.run(primary, "grep -i truncated /var/log/mysql/error.log")
+
+        # Waiting commits take all connections. The replicas must still be able to return.
+        primary, *replicas = roles(cluster)
+        query(cluster, primary, "SET GLOBAL max_connections = 20")
+        cut_replication(cluster, primary, *replicas)
+        query(cluster, primary, "KILL USER replication")
+        wait_until(lambda: "Too many connections" in client.last_error, TIMEOUT_S, what="a full server")
+        cut_replication(cluster, primary, *replicas, verb="delete")
+        assert await_healthy(cluster) == primary
+        query(cluster, primary, "SET GLOBAL max_connections = DEFAULT")
+
+        # A demotion must not confirm the commits that wait.
+        cut_replication(cluster, primary, *replicas)
+        await_threads(cluster, primary, "user = 'client' AND time > 1", 3)
+        writers = 'for n in 1 2 3; do (mariadb -e "INSERT INTO shop.numbers VALUES (-$n)" && touch confirmed) & done'
+        cluster.run(primary, f"({writers}) >/dev/null 2>&1")
+        await_threads(cluster, primary, "info LIKE 'INSERT INTO shop.numbers VALUES (-%'", 3)
+        cluster.run(primary, f"crm_standby --node {primary} --update on")
+        wait_until(lambda: primaries(cluster) not in ([], [primary]), TIMEOUT_S, every=1, what="a new primary")
+        assert not cluster[primary].path("/root/confirmed").exists()
+        cut_replication(cluster, primary, *replicas, verb="delete")
+        cluster.run(primary, f"ha node online {primary}")
+
+
+def test_no_server_is_promoted_that_may_lack_a_write() -> None:
+    with database() as cluster:
+        with losing_no_write(cluster) as client:
+            # The only replica that has the last writes is stopped when the primary is lost.
+            primary, only, other = roles(cluster)
+            cut_replication(cluster, primary, other)
+            client.await_writes()
+            cluster.run(only, f"ha node standby {only}")
+            lose(cluster, primary)
+            assert_no_promotion_without(cluster, other, primary, only)
+            assert "has no primary" in cluster[other].run("ha-mariadb copy", check=False).stderr
+            cluster.run(only, f"ha node online {only}")
+            client.await_writes()
+            power_on(cluster, primary)
+
+            # It crashes before it has applied them, so that only the primary has them.
+            primary, only, other = roles(cluster)
+            cut_replication(cluster, primary, other)
+            stop_applying(cluster, only)
+            client.await_writes()
+            cut_replication(cluster, primary, only)
+            crash_replica(cluster, only)
+            lose(cluster, primary)
+            assert_no_promotion_without(cluster, other, primary)
+            power_on(cluster, primary)
+            client.await_writes()
+            assert not client.lost()
+
+            # All nodes lose power, and no replica has applied the last writes.
+            for replica in roles(cluster)[1:]:
+                stop_applying(cluster, replica)
+            client.await_writes()
+            for machine in cluster.machines:
+                machine.power_off()
+            power_on(cluster, *cluster.nodes)
+
+        # The operator gives up the lost primary.
+        primary, *replicas = roles(cluster)
+        cut_replication(cluster, primary, replicas[0])
+        crash_replica(cluster, replicas[0])
+        lose(cluster, primary)
+        assert_no_promotion_without(cluster, replicas[0], primary)
+        for name in replicas:
+            recipe.reader(cluster).follow(between(LOSSES, SETTINGS), on=name)
+        with writing(cluster.machines.network, recipe.service(), WRITE_EVERY_S):
+            power_on(cluster, primary)
+
+
+def test_a_broken_replica_is_reported_and_copied_again() -> None:
+    with database() as cluster, losing_no_write(cluster) as client:
+        primary, broken, _ = roles(cluster)
+        assert "is the primary, so its data stays" in cluster[primary].run("ha-mariadb copy", check=False).stderr
+        query(cluster, broken, "CREATE DATABASE only_here")
+        await_problem(cluster, primary, f"run on {broken}: ha-mariadb copy")
+
+        cluster.run(primary, "chmod -x /usr/bin/mariadb-backup")
+        assert "is unchanged" in cluster[broken].run("ha-mariadb copy", check=False).stderr
+        cluster.run(primary, "chmod +x /usr/bin/mariadb-backup")
+        recipe.reader(cluster).follow(between(RETURN, LOSSES), on=broken)
+        cluster.run(broken, "test -d /var/lib/mysql.old-*/only_here && test ! -e /var/lib/mysql/only_here")
+        assert await_healthy(cluster) == primary
+        await_no_warning(cluster)
+
+        cluster.run(broken, f"ha resource move mariadb {broken} && ha resource clear mariadb")
+        assert await_healthy(cluster) == broken
+        with client.measuring("crash of the server"):
+            cluster.run(broken, KILL_SERVER)
+
+        primary = await_healthy(cluster)
+        query(cluster, primary, "SET GLOBAL rpl_semi_sync_master_timeout = 10000")
+        await_problem(cluster, primary, "the server could lose writes")
