@@ -67,6 +67,25 @@ def test_two_failures_of_one_operation_are_one_problem_with_both_reasons():
     assert found.text == "monitor of web failed on n1: error; and on n1: not running"
 
 
+def test_a_degraded_result_is_a_warning_until_the_monitor_succeeds_or_the_resource_restarts():
+    def warnings(monitor_rc, start_call):
+        reason = 'exit-reason="no WAL"'
+        entries = (
+            operation("web", "start", "n1", call=start_call),
+            operation("web", "monitor", "n1", interval_ms=1000, call=2, rc=190, name="web_last_failure_0", more=reason),
+            operation("web", "monitor", "n1", interval_ms=1000, call=2, rc=monitor_rc, more=reason),
+        )
+        cluster = view_of(cib(resources=primitive("web"), history=[{"n1": {"web": "".join(entries)}}]), 10)
+        return [
+            each.text
+            for each in status_of(cluster).problems
+            if each.subjects[:2] in (("web", "n1"), ("web", "monitor"))
+        ]
+
+    assert warnings(190, start_call=1) == ["web is degraded on n1: no WAL"]
+    assert warnings(0, start_call=1) == warnings(190, start_call=3) == []
+
+
 def test_all_nodes_give_a_problem_the_same_id_while_it_lasts():
     cluster, home = running_cluster(4, fencing=False)
     ailing = next(name for name in cluster.world.nodes if name not in (home, dc_of(cluster)))
