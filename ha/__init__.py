@@ -41,6 +41,7 @@ The other packages, and the module node_config:
     masking     the one rule for what is secret, and the function that masks it
     node_config a node's members and timings, on either cluster layer
     playground  real nodes on one machine
+    postgresql  the agent and the command of the PostgreSQL recipe
     sbd         the settings and the state of the local sbd daemon
     sim         whole clusters under virtual time
     shell       the event loop that runs a worker's core in a process
@@ -62,8 +63,8 @@ and ha.cli.server imports toolsd's daemon.
 
     toolsd > cli > mgmtd > playground > admin | sim > client > drill > config > crm
         > pe | te | lrm | stonith | attrd | remote | haresources > cib > corosync, node_config > ccm > heartbeat | logd
-        > shell > rmd > apphbd > runner > ipc > whole_file > sbd > environment > directives > root > recording
-        > machine > escaping | log_events | masking | reachability | saved_text | system_calls | tls_client
+        > shell > rmd > apphbd > runner > ipc > postgresql > whole_file > sbd > environment > directives > root
+        > recording > machine > escaping | log_events | masking | reachability | saved_text | system_calls | tls_client
         > network_interfaces > errors
 """
 

@@ -1,5 +1,5 @@
 # A replicated PostgreSQL 15 on three nodes with the pgsql agent, one address for clients and one for the standbys.
-# See docs/howto/postgresql.md.
+# The recipe of the releases up to 0.3.0. For a new database, use postgresql-replicated.yaml.
 resources:
   postgresql:
     agent: pgsql

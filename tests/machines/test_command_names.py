@@ -53,7 +53,16 @@ def test_beside_pacemaker_switched_upgraded_and_removed():
         installed = run(SYSTEM_FILES).splitlines()
         assert set(before) <= set(installed)
         added = {Path(line.split()[0]).name for line in {*installed} - {*before}}
-        assert added == {"ha", "rmd", "ha-dlm-fence", "ha-mariadb", "supervisorctl", "ha.8.gz", "rmd.8.gz"}
+        assert added == {
+            "ha",
+            "rmd",
+            "ha-dlm-fence",
+            "ha-mariadb",
+            "ha-postgresql",
+            "supervisorctl",
+            "ha.8.gz",
+            "rmd.8.gz",
+        }
         run("! systemctl is-enabled heartbeat && ! systemctl is-active heartbeat")
 
         run(f"ha cluster init one --node n1={host.address} --directive 'deadtime 10'")

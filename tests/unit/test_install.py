@@ -98,7 +98,7 @@ def test_commands_stay_available_during_an_upgrade(place: Path) -> None:
 
 def test_only_ha_and_rmd_get_onto_the_path(place: Path) -> None:
     run("install", place)
-    assert sorted(os.listdir(place / "usr/local/sbin")) == ["ha", "ha-dlm-fence", "ha-mariadb", "rmd"]
+    assert sorted(os.listdir(place / "usr/local/sbin")) == ["ha", "ha-dlm-fence", "ha-mariadb", "ha-postgresql", "rmd"]
     assert sorted(os.listdir(place / "usr/local/share/man/man8")) == ["ha.8.gz", "rmd.8.gz"]
     assert sorted(os.listdir(place / "usr/local/lib/ha/commands")) == ["crm_mon", "ha", "rmd"]
 

@@ -36,6 +36,7 @@ OUR_OPTIONS: Mapping[Option[Any], str] = {
 """Our extension options, each with advice for running Pacemaker without it. "" marks one whose loss is harmless."""
 _OUR_AGENTS = {
     "Address": "ocf:heartbeat:IPaddr2",
+    "PostgreSQL": "a link to it in /usr/lib/ocf/resource.d/heartbeat on each node, while Heartbeat stays installed",
     "WebPage": "an agent of your own, or ocf:heartbeat:nginx or apache",
 }
 

@@ -132,6 +132,12 @@ def pacemaker(version: str = DEBIAN) -> Image:
 
 
 @functools.cache
+def postgresql() -> Image:
+    """Return Debian 12 with PostgreSQL 15, for which the manual's recipe is written."""
+    return with_packages(debian("12"), "postgresql")
+
+
+@functools.cache
 def quorum_device() -> Image:
     return with_packages(corosync(), "corosync-qdevice", "corosync-qnetd")
 
@@ -241,6 +247,7 @@ def build_all() -> None:
         lambda: with_product(corosync()),
         lambda: with_product(quorum_device()),
         lambda: with_product(pacemaker_remote()),
+        lambda: with_product(postgresql()),
         ntfy,
     ]
     with ThreadPoolExecutor(3) as pool:

@@ -11,13 +11,13 @@ from tests.real.programs.replicated_databases import Faults, replicated
 from tests.real.support.database_servers import SERVERS, Server
 from tests.real.support.false_alarms import assert_no_false_alarm
 
-RELEASE_ONLY = "pgsql"
-"""The gate fails this server over in test_postgresql_pair.py."""
+RELEASE_ONLY = ("pgsql", "paf")
+"""The examples of earlier releases. The gate has today's recipe in tests/machines/test_postgresql.py."""
 
 
 def _case(name: str, server: Server) -> object:
     reason = server.why_not()
-    marks = [pytest.mark.release] if name == RELEASE_ONLY else []
+    marks = [pytest.mark.release] if name in RELEASE_ONLY else []
     return pytest.param(server, id=name, marks=[*marks, pytest.mark.skipif(bool(reason), reason=reason)])
 
 

@@ -19,6 +19,10 @@ from tests.real.support.false_alarms import assert_no_false_alarm
 from tests.real.support.lab_pair import LAYERS, TIMEOUT_S, Pair, running_pair
 from tests.real.support.waiting import wait_for
 
+# These are the examples of earlier releases. The gate has a pair whose fencing is slow or fails, and an agent's change
+# that waits for it, in test_drbd_handlers.py and tests/machines/test_two_nodes.py.
+pytestmark = pytest.mark.release
+
 MONITOR_TIMEOUT_S = 20
 FENCINGS = ("slow", "failed")
 
@@ -91,7 +95,7 @@ class Database:
 
 
 class PgsqlOnPair(PostgreSQL):
-    """The recipe of docs/howto/postgresql.md for two nodes, with a shorter timeout for the monitors."""
+    """The example postgresql.yaml for two nodes, with a shorter timeout for the monitors."""
 
     def configured(self) -> str:
         configuration = etree.fromstring(super().configured().replace("n1 n2 n3", "n1 n2"))
@@ -124,7 +128,6 @@ def running_database(server: PostgreSQL, layer: str = "heartbeat") -> Iterator[D
             replicated.client.end()
 
 
-@pytest.mark.release  # The gate loses the primary, and has a waiting change in test_drbd_handlers.py.
 @pytest.mark.parametrize("layer", LAYERS)
 @pytest.mark.parametrize("fencing", FENCINGS)
 def test_pgsql_continues_without_its_replica_once_that_is_fenced(fencing: str, layer: str) -> None:
@@ -139,7 +142,6 @@ def test_pgsql_continues_without_its_replica_once_that_is_fenced(fencing: str, l
         database.assert_primary_is_undisturbed()
 
 
-@pytest.mark.release  # The gate loses the primary under pgsql.
 @pytest.mark.parametrize("policy", ["stop", "ignore"])
 def test_without_fencing_pgsql_continues_once_the_operator_confirms(policy: str) -> None:
     with running_database(PgsqlOnPair()) as database:
@@ -154,7 +156,6 @@ def test_without_fencing_pgsql_continues_once_the_operator_confirms(policy: str)
         database.assert_primary_is_undisturbed()
 
 
-@pytest.mark.release  # The gate loses the primary under pgsql.
 @pytest.mark.parametrize("fencing", FENCINGS)
 def test_pgsqlms_keeps_its_primary_until_the_replica_returns(fencing: str) -> None:
     with running_database(PafOnPair()) as database:
@@ -166,11 +167,8 @@ def test_pgsqlms_keeps_its_primary_until_the_replica_returns(fencing: str) -> No
         database.assert_primary_is_undisturbed()
 
 
-# The gate has the recipe's agent and a slow fencing.
-@pytest.mark.parametrize("fencing", ["slow", pytest.param("failed", marks=pytest.mark.release)])
-@pytest.mark.parametrize(
-    "server", [PgsqlOnPair(), pytest.param(PafOnPair(), marks=pytest.mark.release)], ids=lambda server: server.agent
-)
+@pytest.mark.parametrize("fencing", FENCINGS)
+@pytest.mark.parametrize("server", [PgsqlOnPair(), PafOnPair()], ids=lambda server: server.agent)
 def test_the_replica_is_promoted_only_after_the_primary_is_fenced(server: PostgreSQL, fencing: str) -> None:
     with running_database(server) as database:
         assert_no_false_alarm(database.pair.lab[database.replica])
@@ -182,7 +180,6 @@ def test_the_replica_is_promoted_only_after_the_primary_is_fenced(server: Postgr
             database.replicated.power_on(database.primary, was_promoted=database.primary)
 
 
-@pytest.mark.release  # The gate loses the primary under pgsql.
 @pytest.mark.parametrize("server", [PgsqlOnPair(), PafOnPair()], ids=lambda server: server.agent)
 def test_a_split_in_which_both_fencings_fail_makes_no_second_primary(server: PostgreSQL) -> None:
     with running_database(server) as database:

@@ -17,16 +17,14 @@ from tests.real.support.database_servers import SLOW_GALERA
 from tests.real.support.false_alarms import assert_no_false_alarm
 from tests.real.support.recipes import Reader, section
 
-# The gate sets up PostgreSQL, Apache, vsftpd and corosync on lab hosts, which need no image with these servers.
+# The gate sets up Apache, vsftpd and corosync on lab hosts, which need no image with these servers.
 pytestmark = pytest.mark.release
 
 PACKAGES = (
-    "postgresql", "mariadb-server", "galera-4", "rsync", "lsof", "redis-server", "apache2", "vsftpd", "psmisc", "kmod",
+    "mariadb-server", "galera-4", "rsync", "lsof", "redis-server", "apache2", "vsftpd", "psmisc", "kmod",
 )  # fmt: skip
-DISABLE_ALL = "systemctl disable nginx postgresql mariadb redis-server apache2 vsftpd"
+DISABLE_ALL = "systemctl disable nginx mariadb redis-server apache2 vsftpd"
 FILES = {
-    "postgresql.conf": ">/etc/postgresql/15/main/conf.d/replication.conf",
-    "pg_hba.conf": ">>/etc/postgresql/15/main/pg_hba.conf",
     "my.cnf": ">/etc/mysql/mariadb.conf.d/90-cluster.cnf",
     "sql": ">accounts.sql",
     "galera.cnf": ">/etc/mysql/mariadb.conf.d/90-galera.cnf",
@@ -36,8 +34,6 @@ FILES = {
 }
 SHARED_FOLDER = {"device: /dev/disk/by-id/DISK, fstype: ext4": "device: /lab/files, fstype: none, options: bind"}
 """These hosts reach no disk. test_web_and_files.py mounts a real file system."""
-POSTGRESQL = "postgresql.md"
-SWITCHOVER, REPAIR = "Switch over to another node", "Bring back a primary that failed"
 
 
 @pytest.fixture(autouse=True)
@@ -68,26 +64,6 @@ def holders(cluster: Cluster, address: str) -> list[str]:
 
 def await_output(cluster: Cluster, node: str, command: str, text: str) -> None:
     wait_until(lambda: text in cluster[node].run(command, check=False).stdout, TIMEOUT_S, every=2, what=text)
-
-
-def test_postgresql_keeps_a_row_through_a_switchover_and_a_crash() -> None:
-    with with_servers("postgresql") as (cluster, reader):
-        reader.follow(section(POSTGRESQL, "PostgreSQL 15", SWITCHOVER))
-        assert holders(cluster, "192.0.2.200") == ["n1"]
-        assert_no_false_alarm(cluster["n1"])
-        cluster.run("n1", "su - postgres -c \"psql -c 'CREATE TABLE numbers AS SELECT 41 AS number'\"")
-        reader.follow(section(POSTGRESQL, SWITCHOVER, REPAIR))
-        (second,) = holders(cluster, "192.0.2.200")
-        assert second != "n1"
-
-        await_output(cluster, "n1", "crm_mon -1A", "HS:sync")
-        cluster.cut_power(second)
-        cluster.settle()
-        reader.follow(section(POSTGRESQL, REPAIR, "PostgreSQL on two nodes"), on=second)
-        (third,) = holders(cluster, "192.0.2.200")
-        cluster.run(third, "su - postgres -c \"psql -c 'UPDATE numbers SET number = number + 1'\"")
-        for node in cluster.nodes:
-            await_output(cluster, node, "su - postgres -c \"psql -Atc 'TABLE numbers'\"", "42")
 
 
 @pytest.mark.parametrize("page", ["mariadb.md", "galera.md"])

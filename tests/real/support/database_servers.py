@@ -167,7 +167,7 @@ class Redis(Server):
 
 
 class PostgreSQL(Server):
-    """PostgreSQL under the pgsql agent."""
+    """PostgreSQL under the pgsql agent, as the manual of release 0.3.0 set it up."""
 
     resource = "postgresql"
     configuration = "postgresql"
@@ -182,6 +182,15 @@ class PostgreSQL(Server):
     binaries = "/usr/lib/postgresql/15/bin"
     settings = "/etc/postgresql/15/main"
     lock = "/var/lib/postgresql/15/cluster/PGSQL.lock"
+    replication = """listen_addresses = '*'
+wal_keep_size = 512MB
+restart_after_crash = off
+wal_sender_timeout = 5s
+wal_receiver_timeout = 5s
+wal_receiver_status_interval = 1s
+wal_retrieve_retry_interval = 1s
+"""
+    access = "host replication replicator 10.77.0.0/24 scram-sha-256\nhost all all 10.77.0.0/24 scram-sha-256\n"
     roles = """SET synchronous_commit = local;
 CREATE ROLE replicator LOGIN REPLICATION PASSWORD 'secret';
 CREATE ROLE client LOGIN PASSWORD 'secret';
@@ -206,7 +215,7 @@ GRANT ALL ON numbers TO client;
         for host in (first, *others):
             self.boot(host)
             host.write(f"{self.settings}/conf.d/replication.conf", self._replication(host))
-            host.run(f"cat >> {self.settings}/pg_hba.conf", input=shown("pg_hba.conf", "postgresql.md"))
+            host.run(f"cat >> {self.settings}/pg_hba.conf", input=self.access)
             passwords = "install -o postgres -g postgres -m 600 /dev/stdin /var/lib/postgresql/.pgpass"
             host.run(passwords, input="*:*:*:*:secret\n")
         first.run("pg_ctlcluster 15 main start")
@@ -216,7 +225,7 @@ GRANT ALL ON numbers TO client;
         first.run("pg_ctlcluster 15 main stop")
 
     def _replication(self, host: Any) -> str:
-        return shown("postgresql.conf", "postgresql.md")
+        return self.replication
 
     def boot(self, host: Any) -> None:
         """Do what systemd-tmpfiles does."""
@@ -267,9 +276,10 @@ class PAF(PostgreSQL):
 
     def _replication(self, host: Any) -> str:
         others = ", ".join(other.name for other in host.lab if other is not host)
-        for_n1 = shown("paf.conf", "postgresql.md")
-        own = for_n1.replace("application_name=n1", f"application_name={host.name}")
-        return super()._replication(host) + own.replace("n2, n3", others)
+        source = f"host={self.address} user=replicator application_name={host.name}"
+        return f"""{self.replication}primary_conninfo = '{source} passfile=/var/lib/postgresql/.pgpass'
+synchronous_standby_names = 'ANY 1 ({others})'
+"""
 
     def copy_from(self, address: str, host: Any) -> None:
         super().copy_from(address, host)

@@ -40,7 +40,7 @@ def without_placement(output: str) -> str:
     """Remove which node has which resource or role. The cluster may choose other nodes than those of the page."""
     unnamed = re.sub(r"\bn\d\b", "n1", output)
     lines = (line.replace(PROMOTED, "") + PROMOTED * line.count(PROMOTED) for line in unnamed.splitlines())
-    return re.sub(r"(?s)HS:async(.*)HS:sync", r"HS:sync\1HS:async", "\n".join(lines))
+    return "\n".join(lines)
 
 
 @dataclass(frozen=True)

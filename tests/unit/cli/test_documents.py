@@ -26,11 +26,8 @@ from tests.unit.cli.test_validation import FakeAgents
 
 BLOCKS = all_blocks()
 COMMANDS = commands()
-SERVERS_OWN = {
-    "galera.cnf", "libvirtd.conf", "machine.xml", "my.cnf", "paf.conf", "pg_hba.conf", "postgresql.conf",
-    "redis.conf", "sql", "vsftpd.conf",
-}  # fmt: skip
-"""Written to lab hosts by test_databases.py, test_virtual_machines.py and test_web_and_files.py in tests/peers."""
+SERVERS_OWN = {"conninfo", "galera.cnf", "libvirtd.conf", "machine.xml", "my.cnf", "redis.conf", "sql", "vsftpd.conf"}
+"""Used on lab hosts by the tests of the recipes, in tests/peers/manual and tests/machines."""
 ANSIBLES_OWN = {"ini", "yml"}
 """An inventory and a playbook, which tests/machines/test_ansible.py runs."""
 PARSED = {"xml", "yaml", "ha.cf", "authkeys"}

@@ -26,12 +26,15 @@ def sections_of(example: str) -> tuple[str, str]:
 
 @pytest.mark.parametrize(
     ("example", "address"),
-    [("postgresql", "postgresql-address"), ("postgresql-paf", "postgresql-address"), ("mariadb", "mariadb-address")],
+    [
+        *((f"postgresql{kind}", "postgresql-address") for kind in ("", "-paf", "-replicated")),
+        ("mariadb", "mariadb-address"),
+    ],
 )
 def test_the_address_follows_when_the_primary_was_demoted_by_an_earlier_decision(example: str, address: str) -> None:
     """A change of promotion scores, or a failure, may have aborted the earlier transition."""
     resources, constraints = sections_of(example)
-    server = example.removesuffix("-paf")
+    server = example.partition("-")[0]
     demoted = operation(server, "start", "n1") + operation(server, "demote", "n1", call=5, name=f"{server}_last_0")
     decided = plan(cib(
         resources=resources, constraints=constraints,

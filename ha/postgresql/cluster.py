@@ -1,0 +1,65 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What the agent records in the cluster: its promotion score, and which server is the sole copy."""
+
+from __future__ import annotations
+
+import subprocess
+from enum import IntEnum
+from pathlib import Path
+from typing import NamedTuple
+from xml.etree import ElementTree
+
+from ha.errors import Error
+
+
+class Score(IntEnum):
+    """Scores only choose whom the cluster tries first. The promotion itself checks whether it is safe."""
+
+    PRIMARY = 1000
+    CAUGHT_UP = 100
+    MOST_ADVANCED = 10
+    """There is no primary, and no server that answers has more."""
+    BEHIND = 5
+
+
+def run_tool(folder: Path, name: str, *arguments: str) -> str:
+    done = subprocess.run([folder / name, *arguments], capture_output=True, text=True, check=False)
+    if done.returncode:
+        raise Error(f"{name} failed with exit code {done.returncode}: {' '.join(done.stderr.split())}")
+    return done.stdout
+
+
+class Cluster(NamedTuple):
+    tools: Path
+    """The folder of the cluster manager's commands."""
+    resource: str
+    node: str
+    nodes: frozenset[str]
+
+    @property
+    def others(self) -> list[str]:
+        return sorted(self.nodes - {self.node})
+
+    @property
+    def synchronous_names(self) -> str:
+        """The value of synchronous_standby_names with which a commit waits for any one replica."""
+        return "ANY 1 (" + ", ".join(f'"{name}"' for name in self.others) + ")"
+
+    def set_score(self, score: Score | None) -> None:
+        change = ["--delete"] if score is None else ["--update", str(score.value)]
+        self._attribute(self.node, f"master-{self.resource}", "reboot", *change)
+
+    def sole_copies(self) -> set[str]:
+        """Return the nodes whose server may have writes that no other has."""
+        nodes = ElementTree.fromstring(run_tool(self.tools, "cibadmin", "--query", "--scope", "nodes"))
+        mark = f"instance_attributes/nvpair[@name='{self.resource}-sole-copy'][@value='true']"
+        return {node.attrib["uname"] for node in nodes if node.find(mark) is not None}
+
+    def mark_sole_copy(self) -> None:
+        self._attribute(self.node, f"{self.resource}-sole-copy", "forever", "--update", "true")
+
+    def unmark_sole_copy(self, node: str) -> None:
+        self._attribute(node, f"{self.resource}-sole-copy", "forever", "--delete")
+
+    def _attribute(self, node: str, name: str, lifetime: str, *change: str) -> None:
+        run_tool(self.tools, "crm_attribute", "--node", node, "--name", name, "--lifetime", lifetime, *change)

@@ -1,0 +1,90 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Where a server's write-ahead log (WAL) ends, and which server a new primary must catch up with."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Set
+from typing import NamedTuple
+
+from ha.errors import Error
+
+
+class Switch(NamedTuple):
+    """A promotion, as a timeline's history file records it."""
+
+    timeline: int
+    """The timeline that it has ended."""
+    lsn: int
+    comment: str
+    """Unique for each promotion. Two servers that are promoted in turn may choose the same timeline and LSN."""
+
+
+class Position(NamedTuple):
+    system: str
+    """The identifier that all copies of one database share."""
+    history: tuple[Switch, ...]
+    timeline: int
+    lsn: int
+    """The end of the WAL on disk."""
+    replayed_lsn: int
+    is_primary: bool
+
+    @property
+    def rank(self) -> tuple[int, int]:
+        return self.timeline, self.lsn
+
+    def end_of(self, other: Position) -> int | None:
+        """Return the LSN up to which this server has the other's timeline, or None if that is not in its history."""
+        depth = len(other.history)
+        if self.system != other.system or self.history[:depth] != other.history:
+            return None
+        timeline, lsn = self.history[depth][:2] if len(self.history) > depth else self.rank
+        return lsn if timeline == other.timeline else None
+
+    def contains(self, other: Position) -> bool:
+        """Return True if this server has all of the other's WAL, so that the other can follow it."""
+        end = self.end_of(other)
+        return end is not None and other.lsn <= end
+
+    def as_replayed(self) -> Position:
+        """Return the position without what has only been received, such as the first half of a record."""
+        return self._replace(lsn=self.replayed_lsn)
+
+
+def parse_lsn(text: str) -> int:
+    high, low = text.split("/")
+    return int(high, 16) << 32 | int(low, 16)
+
+
+def parse_history(text: str) -> tuple[Switch, ...]:
+    """Parse a history file. A comment belongs to the line that follows it."""
+    switches, comment = [], ""
+    for line in map(str.strip, text.splitlines()):
+        if line.startswith("#"):
+            comment = line
+        elif line:
+            timeline, lsn, *_ = line.split()
+            switches.append(Switch(int(timeline), parse_lsn(lsn), comment))
+            comment = ""
+    return tuple(switches)
+
+
+def most_advanced(node: str, answers: Mapping[str, Position], nodes: Set[str], sole_copies: Set[str]) -> str:
+    """Return the node that has every acknowledged write, preferring `node`. Raise Error if that may be none of them.
+
+    `answers` has the positions of the servers that have answered, and `nodes` names all servers.
+    """
+    own = answers[node]
+    voters = {name: each for name, each in answers.items() if each.system == own.system}
+    if primaries := sorted(name for name, each in answers.items() if each.is_primary):
+        raise Error(f"the server on {primaries[0]} is a primary already")
+    if marked := sorted(sole_copies - voters.keys()):
+        raise Error(f"{marked[0]} has committed without a replica, and its server does not answer")
+    missing = sorted(nodes - voters.keys())
+    if len(missing) > 1 and node not in sole_copies:
+        raise Error(f"the last writes may be only on {' and '.join(missing)}, whose servers do not answer")
+    best = max(voters, key=lambda name: (voters[name].rank, name == node))
+    for name, each in voters.items():
+        if voters[best].end_of(each) is None:
+            raise Error(f"{best} and {name} have timelines from different promotions, and either may be the later one")
+    return best

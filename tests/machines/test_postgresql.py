@@ -1,0 +1,242 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Follows docs/howto/postgresql.md while a client writes. No acknowledged write may be lost."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator
+
+import pytest
+
+from tests.lab.hosts import now, wait_until
+from tests.lab.machines import images
+from tests.lab.writing_client import WritingClient, writing
+from tests.machines import postgresql_recipe as recipe
+from tests.machines.cluster import TIMEOUT_S, Cluster
+from tests.machines.postgresql_recipe import await_healthy, between, primaries, query
+from tests.machines.recipes import await_no_warning, holders, in_use
+from tests.real.support.false_alarms import assert_no_false_alarm
+
+FOLDER = "/var/lib/postgresql/15"
+WRITE_EVERY_S = 0.25
+ADD, CONNECT = "Add PostgreSQL to the cluster", "Connect the clients"
+SWITCH, RETURN = "Switch over to another node", "When a node returns"
+LOSSES, PAIR = "What can be lost, and what safety costs", "PostgreSQL on two nodes"
+
+
+@contextlib.contextmanager
+def database(count: int = 3) -> Iterator[tuple[Cluster, WritingClient]]:
+    with in_use(images.with_product(recipe.servers()), count) as cluster:
+        recipe.prepare(cluster)
+        if count == 3:
+            recipe.reader(cluster).follow(between(ADD, CONNECT))
+        else:
+            cluster["n1"].write("/root/pair.yaml", recipe.configuration("n1 n2"))
+            cluster.run("n1", "ha apply --merge pair.yaml")
+        recipe.finish(cluster)
+        with writing(cluster.machines.network, recipe.service(), WRITE_EVERY_S) as client:
+            yield cluster, client
+        assert not client.lost()
+
+
+def others(cluster: Cluster, *names: str) -> list[str]:
+    return [name for name in cluster.nodes if name not in names]
+
+
+def cut_replication(cluster: Cluster, *replicas: str) -> None:
+    """Keep these nodes from reaching any other server, until their next boot. The cluster's own packets pass."""
+    cluster.run_on_all("ip rule add ipproto tcp dport 5432 prohibit", replicas)
+    for name in replicas:
+        query(cluster, name, "SELECT pg_terminate_backend(pid) FROM pg_stat_wal_receiver")
+
+
+def repair_replication(cluster: Cluster, *replicas: str) -> None:
+    cluster.run_on_all("ip rule delete ipproto tcp dport 5432 prohibit", replicas)
+
+
+def assert_commits_wait(cluster: Cluster, client: WritingClient, primary: str) -> None:
+    """Wait until several commits that began from now on are waiting for a replica, and assert that none has passed."""
+    since, began = now(), query(cluster, primary, "SELECT now()")
+    waiting = f"SELECT count(*) >= 3 FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND backend_start > '{began}'"
+    wait_until(lambda: query(cluster, primary, waiting) == "t", TIMEOUT_S, every=0.5, what="waiting commits")
+    assert client.count_since(since) == 0
+
+
+def await_problem(cluster: Cluster, node: str, text: str) -> None:
+    def is_reported() -> bool:
+        return any(text in each["text"] for each in cluster.status(node)["problems"])
+
+    wait_until(is_reported, TIMEOUT_S, every=2, what=f"a problem with '{text}'")
+
+
+def promotions(cluster: Cluster, primary: str) -> int:
+    return int(query(cluster, primary, "SELECT pg_walfile_name(pg_current_wal_lsn())")[:8], 16) - 1
+
+
+def assert_equal_copies(cluster: Cluster, primary: str) -> None:
+    """Assert that each replica has just the primary's rows, up to the latest that is certainly final."""
+    last = query(cluster, primary, "SELECT max(number) - 5 FROM numbers")
+    rows = f"SELECT md5(string_agg(number::text, ',' ORDER BY number)) FROM numbers WHERE number < {last}"
+
+    def are_equal() -> bool:
+        return len({query(cluster, name, rows) for name in cluster.nodes}) == 1
+
+    wait_until(are_equal, TIMEOUT_S, every=1, what="the same rows on all servers")
+
+
+def sole_copies(cluster: Cluster, node: str) -> int:
+    return cluster.run(node, "cibadmin --query --scope nodes").count('name="postgresql-sole-copy"')
+
+
+def test_no_acknowledged_write_is_lost_in_a_switchover_two_crashes_and_a_roll() -> None:
+    with database() as (cluster, client):
+        switchover, roll = between(SWITCH, RETURN)
+        first = await_healthy(cluster)
+        await_no_warning(cluster)
+        assert_no_false_alarm(cluster["n1"])
+        assert "so its data stays" in cluster[first].run("ha-postgresql copy", check=False).stderr
+
+        second = others(cluster, first)[0]
+        with client.measuring("switchover"):
+            recipe.reader(cluster, **{"postgresql n2": f"postgresql {second}"}).follow([switchover])
+        assert await_healthy(cluster) == second
+        assert holders(cluster, recipe.ADDRESS) == [second]
+
+        with client.measuring("power cut"), client.waiting("power cut"):
+            cluster.cut_power(second)
+        third = await_healthy(cluster)
+        assert third != second
+
+        # One replica falls behind, and then the other. The primary is lost with commits that nobody has received.
+        behind, ahead = others(cluster, third)
+        cut_replication(cluster, behind)
+        client.await_writes()
+        cut_replication(cluster, ahead)
+        assert_commits_wait(cluster, client, third)
+        cluster.run(ahead, f"ha resource ban postgresql {ahead} --promoted")
+        cluster[third].run("systemctl disable heartbeat")  # so that it returns only after the promotion
+        cluster.run_on_all(f"ip rule add to {cluster[third].address} ipproto tcp dport 5432 prohibit", [behind, ahead])
+        repair_replication(cluster, behind, ahead)
+        cluster.cut_power(third)
+        cluster.run_on_all(f"ip rule delete to {cluster[third].address} ipproto tcp dport 5432", [behind, ahead])
+        client.await_writes()
+        assert primaries(cluster) == [behind]
+        assert not client.lost()
+
+        cluster.run(third, "systemctl enable --now heartbeat")
+        cluster.run(ahead, "ha resource clear postgresql")
+        assert await_healthy(cluster) == behind
+        assert "COMMIT" in cluster.run(
+            third, f"/usr/lib/postgresql/15/bin/pg_waldump -r Transaction {FOLDER}/main.diverged-*/0*[0-9A-F] | tail"
+        )
+        assert_equal_copies(cluster, behind)
+        await_no_warning(cluster)
+
+        before, boots = promotions(cluster, behind), {name: cluster[name].boots for name in cluster.nodes}
+        with client.measuring("roll"):
+            recipe.reader(cluster).follow([roll], on=ahead)
+            for name in cluster.nodes:
+                wait_until(lambda name=name: cluster[name].boots > boots[name], 3 * TIMEOUT_S, every=1, what="a reboot")
+                cluster[name].await_boot()
+            last = await_healthy(cluster)
+        assert promotions(cluster, last) == before + 1
+        cluster.settle()
+        await_no_warning(cluster)
+
+
+@pytest.mark.release  # The gate has single failures, and a cut of the replication before one.
+def test_double_faults_delay_the_promotion_and_lose_nothing() -> None:
+    with database() as (cluster, client):
+        first = await_healthy(cluster)
+        cluster[first].run(f"kill -9 $(head -n 1 {FOLDER}/main/postmaster.pid)")
+        client.await_writes()
+        second = await_healthy(cluster)
+        assert second != first
+
+        # The only replica with the last writes is stopped, and then the primary's server fails.
+        behind, ahead = others(cluster, second)
+        cut_replication(cluster, behind)
+        client.await_writes()
+        cluster.run(ahead, f"ha resource ban postgresql {ahead}")
+        cluster.run(second, f"ha resource ban postgresql {second} --no-wait")
+        wait_until(lambda: not cluster[second].processes("postgres"), TIMEOUT_S, every=1, what="the primary's stop")
+        repair_replication(cluster, behind)
+        await_problem(cluster, behind, "the last writes may be only on")
+        assert primaries(cluster) == []
+        cluster.run(behind, "ha resource clear postgresql")
+        await_healthy(cluster)
+        assert not client.lost()
+
+        # All nodes lose power while one replica is behind, and the primary stays off.
+        third = await_healthy(cluster)
+        behind, ahead = others(cluster, third)
+        cut_replication(cluster, behind)
+        client.await_writes()
+        for name in cluster.nodes:
+            cluster[name].power_off()
+        cluster.to_be_fenced.append(third)
+        for name in (behind, ahead):
+            cluster[name].power_on()
+        client.await_writes()
+        assert not client.lost()
+        assert_equal_copies(cluster, await_healthy(cluster))
+
+
+@pytest.mark.release  # The gate has a replica that returns by itself.
+def test_a_replica_that_cannot_follow_is_reported_and_repaired() -> None:
+    with database() as (cluster, client):
+        primary = await_healthy(cluster)
+        stale, other = others(cluster, primary)
+        cut_replication(cluster, stale)
+        query(cluster, primary, "ALTER SYSTEM SET wal_keep_size = 0")
+        query(cluster, primary, "SELECT pg_reload_conf()")
+        for _ in range(3):
+            client.await_writes()
+            query(cluster, primary, "SELECT pg_switch_wal(); CHECKPOINT")
+        repair_replication(cluster, stale)
+        await_problem(cluster, primary, "ha-postgresql copy")
+        (copy,) = between(RETURN, LOSSES)
+        assert cluster.run(stale, *copy.commands).endswith(f"{stale}: the server runs\n")
+        assert len(cluster.run(stale, f"ls -d {FOLDER}/main.old-*").split()) == 2
+        assert await_healthy(cluster) == primary
+        await_no_warning(cluster)
+
+        cluster.run(stale, f"ha resource ban postgresql {other} && ha resource ban postgresql {primary} --no-wait")
+        await_problem(cluster, stale, "the last writes may be only on")
+        recipe.reader(cluster, n3=stale).follow(between(LOSSES, PAIR), on=stale)
+        client.await_writes()
+        cluster.run(stale, "ha resource clear postgresql")
+        assert await_healthy(cluster) == stale
+        wait_until(lambda: not sole_copies(cluster, stale), TIMEOUT_S, every=1, what="the end of the mark")
+
+
+@pytest.mark.release  # The gate has three nodes, and test_two_nodes.py the fencing of a pair.
+def test_one_of_two_servers_commits_alone_and_the_other_is_not_promoted_without_it() -> None:
+    with database(2) as (cluster, client):
+        first = await_healthy(cluster)
+        (second,) = others(cluster, first)
+        await_no_warning(cluster)
+        cut_replication(cluster, second)
+        assert_commits_wait(cluster, client, first)
+
+        cluster[first].run("systemctl disable heartbeat")
+        cluster.cut_power(first)
+        client.await_writes()
+        assert primaries(cluster) == [second] and sole_copies(cluster, second) == 1
+        repair_replication(cluster, second)
+        cluster.run(first, "systemctl enable --now heartbeat")
+        assert await_healthy(cluster) == second
+        wait_until(lambda: not sole_copies(cluster, second), TIMEOUT_S, every=1, what="the end of the mark")
+
+        cluster.run(first, f"ha resource ban postgresql {first}")
+        client.await_writes()
+        cluster.run(first, f"ha resource ban postgresql {second} && ha resource clear postgresql {first}")
+        await_problem(cluster, first, f"{second} has committed without a replica")
+        assert primaries(cluster) == []
+        cluster.run(first, "ha resource clear postgresql")
+        await_healthy(cluster)
+        await_no_warning(cluster)
+
+        cluster.run(first, "ha cluster roll -- true", 3 * TIMEOUT_S)
+        await_healthy(cluster)
+        await_no_warning(cluster)

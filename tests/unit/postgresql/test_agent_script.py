@@ -1,0 +1,48 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The agent on a node without a server. tests/machines/test_postgresql.py runs it with servers."""
+
+import subprocess
+import sys
+
+import pytest
+
+from ha.errors import Error
+from ha.postgresql.server import node_names
+from ha.root import shipped
+
+
+def run(action, python=sys.executable, **parameters):
+    environment = {f"OCF_RESKEY_{name}": value for name, value in parameters.items()} | {"HA_PYTHON": python}
+    agent = shipped("resource.d") / "ocf/heartbeat/PostgreSQL"
+    return subprocess.run([agent, action], env=environment, capture_output=True, text=True, check=False)
+
+
+@pytest.mark.parametrize(
+    ("cluster", "code", "reason"),
+    [("99/absent", 5, "install PostgreSQL"), ("14/main", 2, "invalid"), ("15/../main", 2, "invalid")],
+)
+def test_without_its_server_the_resource_is_stopped_and_cannot_start(cluster, code, reason):
+    started, probed, stopped = (run(each, cluster=cluster, node_list="a b") for each in ("start", "monitor", "stop"))
+    assert (started.returncode, probed.returncode, stopped.returncode) == (code, 7, 0)
+    assert started.stderr.startswith("ocf-exit-reason:") and reason in started.stderr
+
+
+@pytest.mark.parametrize(
+    ("event", "nodes", "has_work"),
+    [
+        ("pre-promote", "a b c", True),
+        ("pre-stop", "a b", False),
+        ("post-stop", "a b c", False),
+        ("post-stop", "a b", True),
+    ],
+)
+def test_only_a_notification_with_work_starts_python(event, nodes, has_work):
+    when, operation = event.split("-")
+    done = run("notify", "/bin/echo", node_list=nodes, CRM_meta_notify_type=when, CRM_meta_notify_operation=operation)
+    assert (done.returncode, bool(done.stdout)) == (0, has_work)
+
+
+@pytest.mark.parametrize("name", ["-oProxyCommand=x", "a'b", "a,b", "n1 sslmode=disable", "x" * 64])
+def test_a_node_name_cannot_change_a_connection_or_a_command(name):
+    with pytest.raises(Error, match="invalid node name"):
+        node_names([name])
