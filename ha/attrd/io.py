@@ -33,6 +33,7 @@ def read_interfaces() -> tuple[Interface, ...]:
     return tuple(
         Interface(name, bool(bits & IFF_UP), bits & _CARRIER == _CARRIER, tuple(addresses.get(name, ())))
         for name, bits in flags.items()
+        if name.isprintable()  # the CIB could not hold another name
     )
 
 

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterator
 
 from ha.cib.language.required_links import REQUIRES_LINK, Link, State, link_in_words
@@ -55,7 +56,7 @@ def _warning(node: Node, subject: str, parts: list[Resource], target: str, link:
         remedy = f"configure the network on {node.name}, or name the right interface in {REQUIRES_LINK}: ha config edit"
         return warning("no-interface", subjects, text, remedy, among=names)
     if link.state is State.DISABLED:
-        remedy = f"run on {node.name}: ip link set {subject} up"
+        remedy = f"run on {node.name}: ip link set {shlex.quote(subject)} up"
     else:
         remedy = f"check the cable and the switch port of {subject} on {node.name}"
     return warning("no-carrier", subjects, text, remedy, among=names)

@@ -106,6 +106,21 @@ def test_a_preference_does_not_bring_the_resource_to_a_node_without_a_carrier():
     assert found == ["n1", "n1", "n2"]
 
 
+@pytest.mark.parametrize(("states", "node"), [
+    (("lost", DOWN, UP), "n1"), (("lost", DOWN, DOWN), "n1"), ((DOWN, DOWN, DOWN), "n1"), (("", DOWN, UP), "n1"),
+    ((DOWN, DOWN, "returned"), "n1"), ((DOWN, DOWN, UP), "n3"),
+])  # fmt: skip
+def test_a_resource_that_has_left_its_preferred_node_does_not_return_before_the_carrier(states, node):
+    vip = primitive("vip", meta={"requires-link": "eth0"})
+    assert places(cluster(states, vip, location("vip", "n2", "100"))) == {"vip": node}
+
+
+def test_a_resource_that_must_leave_takes_a_carrier_that_has_just_returned_or_else_any_node():
+    standby = {"n1": {"standby": "on"}}
+    found = [places(cluster((UP, DOWN, state), attributes=standby))["vip"] for state in ("returned", DOWN)]
+    assert found == ["n3", "n2"]
+
+
 def test_the_resource_does_not_move_back_for_balance_alone():
     resources = primitive("app", meta=STICKY) + primitive("vip", meta={"requires-link": "eth0"})
     assert places(cluster((UP, UP, UP), resources, on="n2"))["vip"] == "n2"
@@ -144,6 +159,7 @@ def database(states, scores, meta=None):
     ((DOWN, UP, UP), ("1000", "1", "-1"), "n2"), ((DOWN, DOWN, UP), ("1000", "900", "5"), "n3"),
     ((DOWN, UP, UP), ("1000", "-INFINITY", ""), "n1"), ((DOWN, DOWN, UP), ("1000", "900", "-1"), "n1"),
     ((DOWN, DOWN, DOWN), ("1000", "900", "900"), "n1"), (("lost", UP, UP), ("1000", "900", "900"), "n1"),
+    ((DOWN, DOWN, DOWN), ("5", "900", "900"), "n1"), ((UP, DOWN, DOWN), ("5", "900", "900"), "n1"),
 ])  # fmt: skip
 def test_a_database_switches_over_only_to_a_replica_that_has_a_carrier_and_can_be_promoted(states, scores, node, meta):
     text = database(states, scores, meta)

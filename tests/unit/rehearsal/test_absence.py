@@ -66,3 +66,18 @@ def test_an_absent_promotion_score_is_no_obstacle_but_unknown(short_path, score,
     absence = rehearse_absence(baseline, "n1")
     assert (len(absence.obstacles), absence.unknown) == (obstacles, unknown)
     assert LossStage(baseline).lose(("n1",)).is_problem == bool(obstacles)
+
+
+@pytest.mark.parametrize(("state", "found"), [
+    ("up", []), ("no-carrier", ["clients could not reach web on n2, where eth0 has no carrier"]),
+])  # fmt: skip
+def test_a_successor_without_a_carrier_is_an_obstacle_and_fails_the_rehearsal(short_path, state, found):
+    home = [{"location": {"resource": "web", "node": "n1", "score": 10}}]
+    cluster = Idle(
+        short_path, nodes=("n1", "n2"), resources={"web": {**DUMMY, "requires-link": "eth0"}}, constraints=home
+    )
+    cluster.set("n1", "#carriers", "eth0/up/eth0").set("n2", "#carriers", f"eth0/{state}/eth0")
+    baseline = settle(cluster.cib.text(), cluster.settings, NOW_S)
+    assert (obstacles_to_absence(baseline, "n1"), obstacles_to_absence(baseline, "n2")) == (found, [])
+    loss = LossStage(baseline).lose(("n1",))
+    assert loss.is_problem == bool(found) and set(found) <= set(loss.notes)

@@ -4,8 +4,8 @@
 Problem. A resource must leave a node without a carrier whatever its stickiness, which only a ban achieves. But a ban
 stops the resource if it has nowhere else to go, and whether it has depends on all constraints and promotion scores.
 
-Rule. The bans are tried on copies of the cluster, and compared with a run without them. They apply only if they bring
-a resource to a carrier, and no resource loses an instance, a promoted role or a carrier by that.
+Rule. The bans are tried on copies of the cluster, and compared with a run without them. They apply only if no
+resource loses an instance, a promoted role or a carrier by them.
 """
 
 from __future__ import annotations
@@ -22,6 +22,7 @@ from ha.pe.core.constraints.location import new_location
 from ha.pe.model.action import OPTIONAL, RUNNABLE
 from ha.pe.model.cluster import Cluster, Node, Resource
 from ha.pe.model.links import lacks_a_carrier, links_of
+from ha.pe.model.node import available
 from ha.pe.model.roles import Role
 
 
@@ -34,12 +35,14 @@ class Ban(NamedTuple):
     cause: str
 
 
-class _Need(NamedTuple):
-    """The bans for one primitive, or for all instances of one."""
+class _Attempt(NamedTuple):
+    """Bans to try for one primitive, or for all instances of one."""
 
     bans: list[Ban]
-    is_unmet: bool
+    is_needed: bool = False
     """Without bans, the resource would be on a node that it should avoid."""
+    must_gain: bool = False
+    """The bans are of no use unless they bring an instance to a carrier."""
 
 
 def link_on(resource: Resource, node: Node) -> tuple[str, Link | None]:
@@ -76,17 +79,19 @@ def link_bans(trial: Callable[[list[Ban]], Cluster]) -> list[Ban]:
     resource, its own bans are withdrawn, or else those of the resources that are colocated with it, or else all.
     """
     unbanned = trial([])
-    needs, before = _needs(unbanned), _achieved(unbanned)
-    while any(need.is_unmet for need in needs.values()):
-        bans = list(dict.fromkeys(ban for need in needs.values() for ban in need.bans))
+    attempts, before = _attempts(unbanned), _achieved(unbanned)
+    while True:
+        current = {name: left[0] for name, left in attempts.items() if left}
+        if not any(each.is_needed for each in current.values()):
+            return []
+        bans = list(dict.fromkeys(ban for each in current.values() for ban in each.bans))
         after = _achieved(trial(bans))
-        harmed = {name for name, _ in before - after}
-        harmed |= {name for name, need in needs.items() if need.is_unmet and not (after - before)[name, "carrier"]}
+        gained, harmed = after - before, {name for name, _ in before - after}
+        harmed |= {name for name, each in current.items() if each.must_gain and not gained[name, "carrier"]}
         if not harmed:
             return bans
-        for name in needs.keys() & harmed or needs.keys() & _colocated_with(unbanned, harmed) or set(needs):
-            del needs[name]
-    return []
+        for name in harmed & set(current) or _colocated_with(unbanned, harmed) & set(current) or set(current):
+            del attempts[name][0]
 
 
 def _achieved(cluster: Cluster) -> Counter[tuple[str, str]]:
@@ -95,7 +100,9 @@ def _achieved(cluster: Cluster) -> Counter[tuple[str, str]]:
     for part, node in _placed(cluster):
         counts[part.xml_id, "running"] += 1
         counts[part.xml_id, "promoted"] += part.next_role is Role.PROMOTED
-        counts[part.xml_id, "carrier"] += _serves(part) and bool(link_on(part, node)[0]) and not _avoids(part, node)
+        target, link = link_on(part, node)
+        if target and _serves(part) and not _is_bad(link, is_home=needs_link_now(part, node)):
+            counts[part.xml_id, "carrier"] += 1
     return counts
 
 
@@ -119,36 +126,52 @@ def _serves(part: Resource) -> bool:
     return part.next_role is Role.PROMOTED or not part.top.promotable
 
 
-def _avoids(part: Resource, node: Node) -> bool:
-    link = link_on(part, node)[1]
-    return link is not None and (link.state.is_down or (link.state is State.LOST and not needs_link_now(part, node)))
+def _is_bad(link: Link | None, *, is_home: bool) -> bool:
+    """Return True for a link to avoid. On its home, where it serves now, a resource waits out a short loss."""
+    return link is not None and (link.state.is_down or (link.state is State.LOST and not is_home))
 
 
-def _needs(cluster: Cluster) -> dict[str, _Need]:
-    """Return the bans to try, by primitive. A resource that is well placed has some too, since another may move it."""
-    instances: dict[str, list[tuple[Resource, Node]]] = {}
+def _attempts(cluster: Cluster) -> dict[str, list[_Attempt]]:
+    """Return the attempts for each primitive that requires a link, in the order in which to try them."""
+    homes: dict[str, set[Node]] = {}
+    for part in _primitives(cluster.resources):
+        homes.setdefault(part.xml_id, set()).update(node for node in part.active if needs_link_now(part, node))
+    parts: dict[str, Resource] = {}
+    chosen: dict[str, set[Node]] = {}
     for part, node in _placed(cluster):
         if _serves(part) and link_on(part, node)[0]:
-            instances.setdefault(part.xml_id, []).append((part, node))
-    return {name: _need_of(placed) for name, placed in instances.items()}
+            parts[part.xml_id] = part
+            chosen.setdefault(part.xml_id, set()).add(node)
+    return {name: _attempts_of(part, homes[name], chosen[name]) for name, part in parts.items()}
 
 
-def _need_of(placed: list[tuple[Resource, Node]]) -> _Need:
-    """Return the bans for the instances of one primitive. Only a node that reports a carrier is a better place."""
-    first = placed[0][0]
-    misplaced = [(part, node) for part, node in placed if _avoids(part, node)]
-    kept = {node for part, node in placed if not _avoids(part, node)}
-    is_running = any(needs_link_now(part, node) for part, node in misplaced)
-    better = (State.UP,) if is_running else (State.UP, State.RETURNED)
-    subjects = _subjects(first)
-    bans: list[Ban] = []
-    for node in first.cluster.nodes:
-        target, link = link_on(first, node)
-        is_worse = (link is None or link.state not in better) if misplaced else _avoids(first, node)
-        if is_worse and node.online and not node.is_bundle_node and node not in kept:
-            cause = f"{REQUIRES_LINK} of {first.xml_id}: {link_in_words(target, link)}"
-            bans += [Ban(resource, node.id, role, cause) for resource, role in subjects]
-    return _Need(bans, bool(misplaced))
+def _attempts_of(part: Resource, homes: set[Node], chosen: set[Node]) -> list[_Attempt]:
+    """Return the attempts for a primitive that serves on `homes`, and that would go to `chosen` without bans.
+
+    A resource that is well placed gets bans too, since another may take it along. Any other first seeks a node that
+    reports a carrier. Failing that, it is at least kept from leaving its home for a node without one.
+    """
+    links = {node: link_on(part, node) for node in part.cluster.nodes if node.online and not node.is_bundle_node}
+    bad = [node for node, (_, link) in links.items() if _is_bad(link, is_home=node in homes)]
+    subjects = _subjects(part)
+
+    def bans_on(nodes: list[Node]) -> list[Ban]:
+        causes = {node: f"{REQUIRES_LINK} of {part.xml_id}: {link_in_words(*links[node])}" for node in nodes}
+        return [Ban(resource, node.id, role, causes[node]) for node in nodes for resource, role in subjects]
+
+    if chosen.isdisjoint(bad):
+        return [_Attempt(bans_on(bad))]
+    can_stay = any(available(node) for node in homes)
+    better = (State.UP,) if can_stay else (State.UP, State.RETURNED)
+    doubtful = [
+        node
+        for node, (_, link) in links.items()
+        if node not in {*bad, *homes, *chosen} and (link is None or link.state not in better)
+    ]
+    seeking = _Attempt(bans_on(bad + doubtful), True, True)
+    if not can_stay or chosen <= homes:
+        return [seeking]
+    return [seeking, _Attempt(bans_on([node for node in bad if node not in homes]), True)]
 
 
 def _subjects(part: Resource) -> list[tuple[str, Role]]:
