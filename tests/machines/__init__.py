@@ -21,6 +21,7 @@ witness    what really happened, and the rules that hold in every test
 services   the resources of most tests
 page       a web page on a floating address, and a client that counts its gaps
 recipes    a cluster to which a test adds a recipe of the manual
+proxy_recipe  the recipe for a proxy, with its backend
 shop       a pair with two networks and one service of each common kind
 pacemaker  a cluster that Debian's Pacemaker manages
 """

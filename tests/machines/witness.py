@@ -37,6 +37,8 @@ class Witness:
         """The nodes whose fencing the test has made fail."""
         self.hanging: set[str] = set()
         """The resources whose monitor the test has made time out."""
+        self.frozen_units: set[str] = set()
+        """The units whose processes the test has frozen, so that systemd may have to kill them."""
         self._explained: Counter[tuple[str, str]] = Counter()
         self._allowed_until_ms: dict[str, float] = {}
         """For each node, the Unix time until which stops were last allowed. logd may write such a stop later."""
@@ -80,7 +82,8 @@ class Witness:
                 assert not isinstance(event, FencingFailed) or event.node in self.unfenceable, f"{machine}: {event}"
             if machine.is_on:
                 machine.await_boot()
-                found = machine.run(["journalctl", "--quiet", "--grep", TROUBLE], check=False).stdout
+                lines = machine.run(["journalctl", "--quiet", "--grep", TROUBLE], check=False).stdout.splitlines()
+                found = [each for each in lines if not any(f" {unit}.service: " in each for unit in self.frozen_units)]
                 assert not found, f"{machine}: {found}"
 
     def report(self) -> str:

@@ -28,6 +28,8 @@ from tests.lab.machines.layers import DROPPED_CAPABILITIES, ENTER_ROOT, Image
 DISK_MB = 1024
 FILL_STEP_BYTES = 1 << 20
 NET = "192.0.2"
+CLIENT_NET = "203.0.113"
+"""The network of `Machines.add_client_network`."""
 SWITCH_NUMBER = 110
 """The last part of the switch's own address, from which tests act as clients and as the power switch."""
 SWITCH_MAC = "02:00:00:00:01:00"
@@ -99,6 +101,8 @@ class Machine(Host):
             if self.init:
                 self.power_losses.append(at)
                 self.lab.switch_ip(f"link set {self.port} down", check=False)  # A restart may have removed the link.
+                if self.lab.has_client_network:
+                    self.lab.switch_ip(f"link set c{self.number} down", check=False)
                 with contextlib.suppress(ProcessLookupError):
                     os.kill(self.init, signal.SIGKILL)
         if self._firmware is not None:
@@ -196,6 +200,7 @@ class Machines(Lab):
 
     def __init__(self, image: Image, count: int) -> None:
         self.image = image
+        self.has_client_network = False
         self.cgroup = own_group() / f"ha-lab-{uuid.uuid4().hex[:8]}"
         self.disks = subprocess.Popen(
             ["unshare", "--mount", "sh", "-c", "echo && exec cat"],
@@ -216,6 +221,34 @@ class Machines(Lab):
 
     def _make_host(self, number: int, name: str) -> Machine:
         return Machine(self, number, name)
+
+    def add_client_network(self) -> None:
+        """Connect every machine's eth1 to a second switch, on which `network` has an address too. It outlasts boots."""
+        self.switch_ip(
+            f"link add br1 address {SWITCH_MAC} up type bridge stp_state 0 forward_delay 0\n"
+            f"address add {CLIENT_NET}.{SWITCH_NUMBER}/24 dev br1"
+        )
+        self.has_client_network = True
+        for machine in self:
+            self._plug_client_cable(machine)
+
+    def client_link(self, name: str, *, up: bool) -> None:
+        """Pull or put back a machine's cable to the clients."""
+        self.switch_ip(f"link set c{self[name].number} {'up' if up else 'down'}")
+
+    def plug(self, h: Host) -> None:
+        super().plug(h)
+        if self.has_client_network:
+            self._plug_client_cable(h)
+
+    def _plug_client_cable(self, host: Host) -> None:
+        port = f"c{host.number}"
+        self.switch_ip(f"link del {port}", check=False)  # The kernel may not have removed that of the last boot yet.
+        self.switch_ip(
+            f"link add {port} type veth peer name eth1 address 02:00:00:00:02:{host.number:02x} netns {host.init}\n"
+            f"link set {port} master br1 up"
+        )
+        host.run(["ip", "-batch", "-"], input=f"addr add {CLIENT_NET}.{host.number}/24 dev eth1\nlink set eth1 up\n")
 
     def network(self) -> contextlib.AbstractContextManager[None]:
         """Return a context in which the calling thread is on the machines' network, and on none of the machines."""

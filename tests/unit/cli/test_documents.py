@@ -26,7 +26,10 @@ from tests.unit.cli.test_validation import FakeAgents
 
 BLOCKS = all_blocks()
 COMMANDS = commands()
-SERVERS_OWN = {"conninfo", "galera.cnf", "libvirtd.conf", "machine.xml", "my.cnf", "redis.conf", "sql", "vsftpd.conf"}
+SERVERS_OWN = {
+    "conninfo", "galera.cnf", "haproxy", "libvirtd.conf", "machine.xml", "my.cnf", "nginx", "redis.conf", "sql",
+    "vsftpd.conf",
+}  # fmt: skip
 """Used on lab hosts by the tests of the recipes, in tests/peers/manual and tests/machines."""
 ANSIBLES_OWN = {"ini", "yml"}
 """An inventory and a playbook, which tests/machines/test_ansible.py runs."""

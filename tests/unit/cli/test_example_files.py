@@ -21,7 +21,7 @@ def test_examples_are_valid_except_for_missing_agents(name):
     assert [str(each) for each in findings if each.kind not in ignored] == []
 
 
-@pytest.mark.parametrize("name", ["drbd", "gfs2"])
+@pytest.mark.parametrize("name", ["drbd", "gfs2", "proxy"])
 def test_a_page_shows_its_example_file_unchanged(name):
     _comment, _, example = (FOLDER / f"{name}.yaml").read_text().partition("\n")
     assert f"```yaml\n{example}```" in (FOLDER.parent / "howto" / f"{name}.md").read_text()
