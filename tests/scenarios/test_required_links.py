@@ -33,7 +33,7 @@ class Site(Cluster):
         assert self.settle() == "n1"
 
     def _watch(self, world, process, operation, request):
-        name = next(node for node in NODES if self.node(node) is process.host)
+        name = process.host.name
         interfaces = (Interface("eth1", True, name not in self.pulled),)
         if interfaces == request.known:
             self._watches[name] = (world, process, operation, request)
