@@ -14,7 +14,7 @@ HERE = Path(__file__).parent
 NEED_THE_LAB = {
     "at_rest", "burst", "failover", "false_alarms", "headline", "held_up", "lab_stack", "remote_nodes", "service_gaps",
 }  # fmt: skip
-LIBRARIES = {"corosync_stack", "loaded_clusters", "peer_supervisors", "vm_failover"}
+LIBRARIES = {"client_gaps", "corosync_stack", "loaded_clusters", "peer_supervisors", "vm_failover"}
 
 
 def names() -> list[str]:

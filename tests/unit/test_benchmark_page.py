@@ -7,7 +7,8 @@ from tests.bench.__main__ import names
 from tests.bench.headline import SECTIONS, idle
 from tests.bench.headline.page import HEADLINE_PAGE, OTHER_BENCHMARKS, PARTS_PAGE, render_pages, row_cells
 from tests.bench.headline.results import Result, Results
-from tests.bench.headline.section import Row
+from tests.bench.headline.section import Row, jobs
+from tests.documents import REPOSITORY
 
 SAMPLES = [{"decision": 0.1, "last start": seconds, "whole": 30.0} for seconds in (1.0, 2.0, 25.0)]
 DC_LOSS = {"hosts": 5, "resources": 300, "ours": SAMPLES, "pacemaker": SAMPLES[-1:]}
@@ -55,3 +56,37 @@ def test_the_page_names_every_benchmark_that_it_does_not_run_in_full():
     listed = {name for each in OTHER_BENCHMARKS.values() for name in each}
     assert set(names()) - listed == {"at_rest", "burst", "headline", "lab_stack", "remote_nodes", "service_gaps"}
     assert listed <= set(names())
+
+
+def client_figures(gaps_s, fence_s):
+    cuts = [{"gap": gap_s, "fence agent": fence_s, "release": 5.0, "dc": gap_s == gaps_s[0]} for gap_s in gaps_s]
+    return {"power cut": cuts, "switchover": [0.5], "return": [0.1], "idle cpu%": 1.0, "writes": 2000, "lost": 3}
+
+
+def test_a_section_of_cases_needs_them_all_and_subtracts_each_fence_agent(tmp_path):
+    results = Results(tmp_path)
+    by_product = {"ours": client_figures([4.0, 2.5, 2.0], 0.5), "pacemaker": client_figures([11.0], 1.0)}
+    for job in jobs("clients"):
+        assert results.load_whole("clients") is None
+        results.save(job, Result("One machine.", by_product.get(job.split(".")[-1], client_figures([20.0], None))))
+    page = render_pages({"clients": results.load_whole("clients")})[HEADLINE_PAGE]
+    assert "|  | Heartbeat | Pacemaker | Ratio | Patroni | Ratio |" in page
+    assert "without the fence agent | 2.00 s | 10.0 s | 0.20 | 20.0 s | 0.10 |" in page
+    assert "was the DC | 3.50 s | 10.0 s | 0.35 |" in page
+    assert "| 3 of 2,000 |" in page and page.count("One machine.") == 1
+
+
+def test_a_name_selects_a_section_or_some_of_its_cases():
+    assert jobs("idle") == ["idle"]
+    assert jobs("clients.mariadb") == ["clients.mariadb.ours", "clients.mariadb.pacemaker"]
+    assert jobs("clients.proxy.keepalived") == ["clients.proxy.keepalived"]
+    assert jobs("clients.maria") == jobs("idle.ours") == []
+
+
+def test_sections_without_saved_figures_keep_their_text_and_their_machine():
+    published = [(REPOSITORY / path).read_text() for path in (HEADLINE_PAGE, PARTS_PAGE)]
+    assert list(render_pages(dict.fromkeys(SECTIONS), published).values()) == published
+    page = render_pages(dict.fromkeys(SECTIONS) | {"dc_loss": Result("Another.", DC_LOSS)}, published)[HEADLINE_PAGE]
+    before, after = (text.split("\n## ") for text in (published[0], page))
+    (changed,) = (new for old, new in zip(before, after, strict=True) if old != new)
+    assert changed.startswith("Loss of the DC") and "Another." in changed

@@ -12,8 +12,8 @@ and words; the measurement itself belongs to a benchmark in `tests.bench`.
 """
 
 SECTIONS = (
-    "failover", "vm_failover", "on_corosync", "dc_loss", "service_gaps", "idle", "burst", "burst_power_off",
-    "large_cluster", "remote_nodes", "workers", "scheduler", "commands", "large_files",
+    "clients", "failover", "vm_failover", "on_corosync", "dc_loss", "service_gaps", "idle", "burst",
+    "burst_power_off", "large_cluster", "remote_nodes", "workers", "scheduler", "commands", "large_files",
 )  # fmt: skip
 """The sections' module names, in the order of the pages."""
 PARTS = ("workers", "scheduler", "commands", "large_files")

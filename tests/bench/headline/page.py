@@ -3,9 +3,10 @@
 
 from __future__ import annotations
 
+import re
 import textwrap
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from tests.bench.headline import PARTS
 from tests.bench.headline.results import Result
@@ -14,8 +15,9 @@ from tests.bench.headline.section import Row, load_section
 HEADLINE_PAGE, PARTS_PAGE = "docs/benchmarks.md", "docs/internals/benchmarks.md"
 WIDTH = 130
 INTRODUCTION = (
-    "This page is the output of `make benchmarks`, which needs root and takes about 40 minutes. "
-    "`make benchmarks ONLY=idle` measures one section again. Each ratio is Heartbeat's figure divided by Pacemaker's."
+    "This page is the output of `make benchmarks`, which needs root and takes about an hour. "
+    "`make benchmarks ONLY=idle` measures one section again. Each ratio is Heartbeat's figure divided by the one "
+    "before the ratio."
 )
 OTHER_PAGES = (
     "The internals have [benchmarks of single parts](internals/benchmarks.md), and "
@@ -24,8 +26,9 @@ OTHER_PAGES = (
 PARTS_INTRODUCTION = (
     "`make benchmarks` also writes this page. [Benchmarks](../benchmarks.md) describes the machine and the method."
 )
+HOSTS = "Hosts are network namespaces that share these cores."
 METHOD = (
-    "Hosts are network namespaces that share these cores. Unless a section says otherwise, both stacks have their "
+    f"{HOSTS} Unless a section says otherwise, both stacks have their "
     "default timeouts and no fencing, Heartbeat has `takeover-grace=0`, and all resources use the same small shell "
     "agent. Without fencing, the default takeover grace would add 23.5 s to a failover. Pacemaker's "
     "`load-threshold` is raised, because the hosts share one load average and each would throttle itself. "
@@ -52,14 +55,17 @@ def format_figure(figure: float | str | None, unit: str) -> str:
     return f"{figure:,.{decimals}f} {unit}".rstrip()
 
 
-def format_ratio(row: Row) -> str:
-    if not (isinstance(row.ours, int | float) and isinstance(row.pacemaker, int | float)):
+def format_ratio(ours: float | str | None, theirs: float | str | None) -> str:
+    if not (isinstance(ours, int | float) and isinstance(theirs, int | float)):
         return ""
-    return format_figure(row.ours / row.pacemaker, "") if row.ours > 0 and row.pacemaker > 0 else ""
+    return format_figure(ours / theirs, "") if ours > 0 and theirs > 0 else ""
 
 
 def row_cells(row: Row) -> list[str]:
-    return [row.label, format_figure(row.ours, row.unit), format_figure(row.pacemaker, row.unit), format_ratio(row)]
+    cells = [row.label, format_figure(row.ours, row.unit)]
+    for theirs in (row.pacemaker, row.rival[1]) if row.rival else (row.pacemaker,):
+        cells += [format_figure(theirs, row.unit), format_ratio(row.ours, theirs)]
+    return cells
 
 
 def _table(lines: list[list[str]]) -> str:
@@ -68,7 +74,8 @@ def _table(lines: list[list[str]]) -> str:
 
 
 def _figures_table(rows: list[Row]) -> str:
-    lines = [["", "Heartbeat", "Pacemaker", "Ratio"], *map(row_cells, rows)]
+    rival = [rows[0].rival[0], "Ratio"] if rows[0].rival else []
+    lines = [["", "Heartbeat", "Pacemaker", "Ratio", *rival], *map(row_cells, rows)]
     has_peer = any(row.pacemaker is not None for row in rows)
     return _table(lines if has_peer else [cells[:2] for cells in lines])
 
@@ -77,23 +84,40 @@ def _paragraph(text: str) -> str:
     return textwrap.fill(text, WIDTH, break_on_hyphens=False, break_long_words=False)
 
 
-def _section(name: str, result: Result | None, machine: str) -> list[str]:
+def _section(name: str, result: Result | None, machine: str, published: Mapping[str, str]) -> list[str]:
     section = load_section(name)
     if result is None:
-        return [f"## {section.title}", f"Not measured. Run `make benchmarks ONLY={name}`."]
-    method, rows = section.describe(result.figures)
-    exception = "" if result.machine == machine else f" This section was measured elsewhere. {result.machine}"
-    return [f"## {section.title}", _paragraph(f"`{name}`: {method}{exception}"), _figures_table(rows)]
+        return [f"## {section.title}", published.get(name, f"Not measured. Run `make benchmarks ONLY={name}`.")]
+    method, *blocks = section.describe(result.figures)
+    exception = "" if result.machine == machine else f" This section is from another run. {result.machine}"
+    rendered = [_paragraph(block) if isinstance(block, str) else _figures_table(block) for block in blocks]
+    return [f"## {section.title}", _paragraph(f"`{name}`: {method}{exception}"), *rendered]
 
 
-def render_pages(results: Mapping[str, Result | None]) -> dict[str, str]:
-    """Return the text of each page by its path. A section from another machine than most of them says so."""
+def _published_sections(pages: Sequence[str]) -> dict[str, str]:
+    """Return the text of each measured section of these pages, by its name."""
+    bodies = [text.partition("\n")[2].strip() for page in pages for text in page.split("\n## ")[1:]]
+    return {found[1]: body for body in bodies if (found := re.match(r"`(\w+)`: ", body))}
+
+
+def _published_machine(page: str) -> str:
+    paragraphs = (" ".join(each.split()) for each in page.split("\n\n"))
+    return next(each.partition(HOSTS)[0].strip() for each in paragraphs if HOSTS in each)
+
+
+def render_pages(results: Mapping[str, Result | None], published: Sequence[str] = ()) -> dict[str, str]:
+    """Return the text of each page by its path. A section from another machine than the page's says so.
+
+    `published` has the present text of the two pages. A section without a result is taken from there, and the pages
+    then keep their machine. Otherwise their machine is that of most sections.
+    """
+    kept = {name: text for name, text in _published_sections(published).items() if results.get(name, "") is None}
     machines = Counter(result.machine for result in results.values() if result is not None)
-    machine = max(machines, key=machines.__getitem__, default="")
+    machine = _published_machine(published[0]) if kept else max(machines, key=machines.__getitem__, default="")
     headline = ["# Benchmarks", *map(_paragraph, (INTRODUCTION, OTHER_PAGES, f"{machine} {METHOD}".strip()))]
     parts = ["# Benchmarks of single parts", PARTS_INTRODUCTION]
     for name, result in results.items():
-        (parts if name in PARTS else headline).extend(_section(name, result, machine))
+        (parts if name in PARTS else headline).extend(_section(name, result, machine, kept))
     others = [[what, ", ".join(f"`{name}`" for name in names)] for what, names in OTHER_BENCHMARKS.items()]
     parts += [
         "## Other benchmarks",

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The saved measurements: one JSON file for each section, so that a section can be measured again on its own."""
+"""The saved measurements: one JSON file for each section or case, so that it can be measured again on its own."""
 
 from __future__ import annotations
 
@@ -7,6 +7,8 @@ from pathlib import Path
 from typing import Any
 
 import msgspec
+
+from tests.bench.headline.section import load_section
 
 
 class Result(msgspec.Struct):
@@ -32,3 +34,13 @@ class Results:
     def load(self, name: str) -> Result | None:
         path = self.folder / f"{name}.json"
         return msgspec.json.decode(path.read_bytes(), type=Result) if path.exists() else None
+
+    def load_whole(self, name: str) -> Result | None:
+        """Return a section's result, or None unless all its cases are saved."""
+        cases = {case: self.load(f"{name}.{case}") for case in load_section(name).cases}
+        if not cases:
+            return self.load(name)
+        if None in cases.values():
+            return None
+        machines = " ".join(dict.fromkeys(each.machine for each in cases.values()))
+        return Result(machines, {case: each.figures for case, each in cases.items()})

@@ -6,7 +6,7 @@ from __future__ import annotations
 import importlib
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
 STACKS = ("ours", "pacemaker")
@@ -19,6 +19,8 @@ class Row(NamedTuple):
     ours: float | str | None
     pacemaker: float | str | None = None
     unit: str = ""
+    rival: tuple[str, float | str | None] | None = None
+    """The name and the figure of a further product. All rows of a table name the same one, or none."""
 
 
 class Run:
@@ -26,6 +28,8 @@ class Run:
 
     def __init__(self, name: str, quick: bool) -> None:
         self.quick = quick
+        self.case = name.partition(".")[2]
+        """The one of the section's `cases` to measure."""
         self._name = name
         self._began = time.monotonic()
 
@@ -37,10 +41,20 @@ class Section(NamedTuple):
     title: str
     measure: Callable[[Run], Any]
     """Returns the figures as a JSON value, which is saved."""
-    describe: Callable[[Any], tuple[str, list[Row]]]
-    """Turns saved figures into the method, as one paragraph, and the table."""
+    describe: Callable[[Any], Sequence[str | list[Row]]]
+    """Turns saved figures into paragraphs and tables. The first paragraph begins the method."""
     needs_lab: bool = True
+    cases: tuple[str, ...] = ()
+    """Parts that are measured and saved one by one. `describe` then receives their figures by these names."""
 
 
 def load_section(name: str) -> Section:
-    return importlib.import_module(f"tests.bench.headline.{name}").SECTION
+    """Return the section of this name, or the one of this job."""
+    return importlib.import_module(f"tests.bench.headline.{name.partition('.')[0]}").SECTION
+
+
+def jobs(name: str) -> list[str]:
+    """Return the measurements that a name selects: a section, or those of its cases whose names begin with it."""
+    section = name.partition(".")[0]
+    every = [f"{section}.{case}" for case in load_section(section).cases] or [section]
+    return [job for job in every if f"{job}.".startswith(f"{name}.")]

@@ -1,0 +1,145 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What the clients of the manual's recipes see, beside Pacemaker, keepalived and Patroni."""
+
+from __future__ import annotations
+
+import functools
+import statistics
+from collections.abc import Callable
+from contextlib import AbstractContextManager
+from typing import NamedTuple
+
+from tests.bench.client_gaps import keepalived, managers, measurement, patroni
+from tests.bench.client_gaps.measurement import POWER_CUT, RETURN, SWITCHOVER, Contender, Pace
+from tests.bench.headline.section import STACKS, Row, Run, Section
+from tests.lab.writing_client import MOST_WAITING
+from tests.machines import mariadb_recipe, postgresql_recipe, proxy_recipe
+
+ROUNDS = 3
+DATABASE_PACE = Pace(0.05, MOST_WAITING)
+PROXY_PACE = Pace(0.01, 250)
+
+
+class Subject(NamedTuple):
+    title: str
+    recipe: managers.Recipe
+    pace: Pace
+    remarks: str
+    rival: str = ""
+    run_rival: Callable[[], AbstractContextManager[Contender]] | None = None
+
+
+SUBJECTS = {
+    "proxy": Subject(
+        "An address for a proxy",
+        managers.Recipe(proxy_recipe, proxy_recipe.RESOURCE, is_database=False),
+        PROXY_PACE,
+        "The recipe is [An address for a proxy](howto/proxy.md), and the client writes through the proxy to a backend "
+        "outside the cluster. keepalived has the same proxy on every host, and its default of one advertisement a "
+        "second. Its switchover is `systemctl stop keepalived`. It can also hand an address over by priority, with "
+        "two holders for a moment: it does so when the lost host returns, so that row shows this faster way.",
+        "keepalived",
+        keepalived.running,
+    ),
+    "postgresql": Subject(
+        "PostgreSQL",
+        managers.Recipe(postgresql_recipe, "postgresql-clone"),
+        DATABASE_PACE,
+        "The recipe is [PostgreSQL](howto/postgresql.md). Patroni has Debian's template, with `ttl` 30 and `loop_wait` "
+        "10, and etcd on the same hosts. Like the recipe, it acknowledges no write without a replica: "
+        "`synchronous_mode_strict` is on, so a new primary waits until a replica follows it. Its client knows the "
+        "successor in advance, so no HAProxy or address adds a delay, and etcd's leader is never on the lost host. "
+        "Most of Patroni's gap is its `ttl`, which you can lower. It waits for that lease instead of fencing, and so "
+        "needs no fence device.",
+        "Patroni",
+        lambda: patroni.running(postgresql_recipe.service().connection),
+    ),
+    "mariadb": Subject(
+        "MariaDB",
+        managers.Recipe(mariadb_recipe, "mariadb-clone"),
+        DATABASE_PACE,
+        "The recipe is [MariaDB](howto/mariadb.md).",
+    ),
+}
+MANAGERS = dict(zip(STACKS, (managers.Heartbeat, managers.Pacemaker), strict=True))
+CASES = tuple(
+    f"{name}.{product}" for name, each in SUBJECTS.items() for product in (*STACKS, each.rival.lower()) if product
+)
+
+
+def measure(run: Run) -> dict:
+    name, product = run.case.split(".")
+    subject = SUBJECTS[name]
+    start = subject.run_rival
+    if product in MANAGERS:
+        start = functools.partial(managers.running, MANAGERS[product], subject.recipe, slow_timeouts=run.quick)
+    with start() as contender:
+        run.progress("the service runs")
+        rounds, idle_s = (1, 1) if run.quick else (ROUNDS, measurement.IDLE_S)
+        return measurement.measure(contender, subject.pace, rounds, idle_s, run.progress)
+
+
+def _gaps_s(figures: dict, *, only_dc: bool = False) -> list[float]:
+    return [cut["gap"] - (cut["fence agent"] or 0) for cut in figures[POWER_CUT] if cut["dc"] or not only_dc]
+
+
+def _median(samples: list[float | None]) -> float | None:
+    return statistics.median(samples) if samples and None not in samples else None
+
+
+def _of_cuts(key: str, figures: dict) -> list[float | None]:
+    return [cut[key] for cut in figures[POWER_CUT]]
+
+
+ROWS: dict[str, tuple[Callable[[dict], float | str | None], str]] = {
+    "**Power cut**: gap without the fence agent": (lambda each: _median(_gaps_s(each)), "s"),
+    "The same, the shortest sample": (lambda each: min(_gaps_s(each)), "s"),
+    "The same, the longest sample": (lambda each: max(_gaps_s(each)), "s"),
+    "The same, when the host was the DC": (lambda each: _median(_gaps_s(each, only_dc=True)), "s"),
+    "The fence agent's own time": (lambda each: _median(_of_cuts("fence agent", each)), "s"),
+    "The whole gap": (lambda each: _median(_of_cuts("gap", each)), "s"),
+    "Longest time until a waiting client is released": (lambda each: max(_of_cuts("release", each)), "s"),
+    "Longest gap while the host returns": (lambda each: max(each[RETURN]), "s"),
+    "**Switchover**: gap": (lambda each: _median(each[SWITCHOVER]), "s"),
+    "The same, the longest switchover": (lambda each: max(each[SWITCHOVER]), "s"),
+    "**Lost writes**": (lambda each: f"{each['lost']} of {each['writes']:,}", ""),
+    "**Idle**: share of a core on the primary's host": (lambda each: each["idle cpu%"], "%"),
+}
+
+
+def _table(name: str, figures: dict) -> list[Row]:
+    rival = SUBJECTS[name].rival
+    return [
+        Row(
+            label,
+            *(figure(figures[f"{name}.{stack}"]) for stack in STACKS),
+            unit,
+            (rival, figure(figures[f"{name}.{rival.lower()}"])) if rival else None,
+        )
+        for label, (figure, unit) in ROWS.items()
+    ]
+
+
+def describe(figures: dict) -> list[str | list[Row]]:
+    rounds = len(figures[CASES[0]][POWER_CUT])
+    blocks: list[str | list[Row]] = [
+        "a client keeps writing to a service on three hosts with systemd. It opens a new connection every "
+        f"{PROXY_PACE.every_s * 1000:.0f} ms to the proxy, and every {DATABASE_PACE.every_s * 1000:.0f} ms to a "
+        "database, with the timeouts of the recipe's page. A gap is the longest time between two acknowledged writes, "
+        f"so it includes that interval. Each cluster runs alone, through {rounds} rounds of a switchover and a power "
+        "cut of the primary's host. The cuts are spread over the period of each product's timers. Figures are medians "
+        "unless a row says otherwise. `ONLY=clients.proxy` or `ONLY=clients.proxy.ours` repeats a part.",
+        "All products have their default timeouts, and the rivals are Debian 12's. Heartbeat and Pacemaker run the "
+        "same recipe and agents, and both fence: the stock `fence_apc` works a simulated power switch. **Its run time "
+        "is subtracted from the gap of both, so add that of your own device.** keepalived and Patroni do not fence. A "
+        "fenced host boots only after the service is back, as a real one takes a minute. Disks are in memory and the "
+        "databases are nearly empty, so a busy database takes longer under every product.",
+        "A waiting client has sent its request before the power cut. The idle cost is the processor time of the whole "
+        f"host over {measurement.IDLE_S} s without a client, with the agents and the server.",
+    ]
+    for name, subject in SUBJECTS.items():
+        blocks += [f"### {subject.title}", subject.remarks, _table(name, figures)]
+    return blocks
+
+
+SECTION = Section("What a client sees", measure, describe, cases=CASES)
