@@ -79,6 +79,17 @@ class OperationFinished(LogEvent, frozen=True):
     duration_ms: int
 
 
+class TimeoutTolerated(LogEvent, frozen=True):
+    """A recurring monitor has timed out `count` times in a row. Up to `limit` times, that is no failure."""
+
+    resource: str
+    interval_ms: int
+    count: int
+    limit: int
+    remote_node: str = ""
+    """The remote or guest node on which it ran. connectd logs the event then."""
+
+
 # ccm -----------------------------------------------------------------------------------------------------------------
 
 

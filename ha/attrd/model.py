@@ -106,9 +106,13 @@ def failure(resource_id: str, operation: str, interval_ms: int, at_s: int, fatal
 
     The count is an increment, or INFINITY.
     """
-    count = f"fail-count-{resource_id}#{operation}_{interval_ms}"
+    count = fail_count_name(resource_id, operation, interval_ms)
     last = last_failure_name(resource_id, operation, interval_ms)
     return {count: readable(INFINITY) if fatal else f"{count}++", last: str(at_s)}
+
+
+def fail_count_name(resource_id: str, operation: str, interval_ms: int) -> str:
+    return f"fail-count-{resource_id}#{operation}_{interval_ms}"
 
 
 def last_failure_name(resource_id: str, operation: str, interval_ms: int) -> str:

@@ -16,7 +16,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from ha.cib.language.node_names import node_key
-from ha.client.check.resource_checks import COMMAND_REMEDY
+from ha.client.check.resource_checks import COMMAND_REMEDY, drops_http_keys, without_http_keys
 from ha.client.plan.model import ChangedCheck, Plan
 from ha.client.source.member_reports import MemberReport, member_reports
 from ha.config.name_lists import listed
@@ -71,9 +71,10 @@ def try_checks(root: Root, plan: Plan) -> CheckReport:
                 tried.append(Tried(changed, node, CheckOutcome("unknown", reason)))
             else:
                 wanted[node].append(changed)
-    if wanted:
+    reports: dict[str, MemberReport] = {}
+    if nodes := {*wanted, *(node for changed in plan.checks for node in changed.possible_dcs)}:
         own = node_key(root.node_name())
-        reports = member_reports(root, {own, *map(node_key, wanted)})
+        reports = member_reports(root, {own, *map(node_key, nodes)})
         gaps = {node: gap_of(reports[node_key(node)], reports[own]) for node in wanted}
         answers = _ask(root, {node: checks for node, checks in wanted.items() if not gaps[node]})
         for node, checks in wanted.items():
@@ -81,7 +82,15 @@ def try_checks(root: Root, plan: Plan) -> CheckReport:
             unknown = [CheckOutcome("unknown", answer.failure or "its answer does not fit the request")] * len(checks)
             outcomes = answer.outcomes if len(answer.outcomes) == len(checks) else unknown
             tried += (Tried(changed, node, outcome) for changed, outcome in zip(checks, outcomes, strict=True))
-    return report_of(tried)
+    report = report_of(tried)
+    return report._replace(failures=(*report.failures, *release_failures(plan.checks, reports)))
+
+
+def release_failures(checks: Sequence[ChangedCheck], reports: Mapping[str, MemberReport]) -> list[str]:
+    """Return a sentence if a member would, as the DC, run some of the checks without their host and statuses."""
+    names = [each.resource for each in checks if each.check.has_http_keys]
+    nodes = sorted(each.node for each in reports.values() if drops_http_keys(each))
+    return [f"{without_http_keys(listed(nodes), names)}; upgrade first"] if names and nodes else []
 
 
 def gap_of(member: MemberReport, relay: MemberReport) -> str:

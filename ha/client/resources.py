@@ -13,15 +13,17 @@ from lxml.etree import _Element as Element
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ha.cib.language import checks, preflight
 from ha.cib.language.element import Element as Node
 from ha.cib.language.required_links import State, link_in_words
 from ha.client import changes
 from ha.client.constraints import Constraint, configured
 from ha.client.editing import failures, fence_guard, moves, references
 from ha.client.editing import restart as restarting
+from ha.client.editing.check_intervals import shorten_for_new_check
 from ha.client.editing.definitions import Value, as_text, given, require_unused, with_added
 from ha.client.editing.editor import Editor
-from ha.client.editing.operations import Operations, change
+from ha.client.editing.operations import Operations, change, sets_interval
 from ha.client.editing.values import META, PARAMETERS, Values, find_pair
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
@@ -46,6 +48,8 @@ from ha.pe.model.cluster import Resource
 from ha.root import Root
 
 _CLONE_OPTIONS = ONLY_FOR_CLONES | {"ordered"}
+_NOT_INHERITED = frozenset({*checks.ATTRIBUTES.values(), *preflight.ATTRIBUTES.values()})
+"""The meta attributes that have no effect on a clone, where the others of a cloned primitive are set."""
 
 
 class FailedOperation(Struct, frozen=True):
@@ -214,7 +218,7 @@ def set_values(
 ) -> Proposal:  # fmt: skip
     """Set parameters, meta attributes and settings of operations, such as "stop.timeout". The value None removes one.
 
-    `monitor` is the interval of the monitor.
+    `monitor` is the interval of the monitor. Without it, a new check shortens an interval that the agent has advised.
     """
     proposer = Proposer(root)
     editor = proposer.editor
@@ -227,6 +231,8 @@ def set_values(
             holders = values.holders(resource, key)
             if tag == META and key in ONLY_FOR_CLONES and resource.outermost.is_clone:
                 holders = _with_clone(holders, resource, key)
+            elif tag == META and key in _NOT_INHERITED and resource.is_primitive and value is not None:
+                holders = [resource.orig_xml]
             pairs = [pair for each in holders if (pair := find_pair(each, tag, key)) is not None]
             if any(pair.get("value") == STORED for pair in pairs):
                 verb = "delete" if value is None else "set"
@@ -242,6 +248,8 @@ def set_values(
     configuration = proposer.configuration()
     if operations or monitor is not None:
         change_operations(configuration, _only_primitive(editor, name), operations or {}, monitor, proposer.catalog)
+    if monitor is None and not sets_interval(operations or {}):
+        shorten_for_new_check(proposer.before, configuration, name, proposer.catalog)
     if "target-role" in (meta or {}):
         _release_enabled(configuration, editor, [name])
     return proposer.propose(configuration=configuration, check=True)

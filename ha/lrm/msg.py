@@ -110,6 +110,8 @@ class OperationResult(Message, frozen=True, kw_only=True):
     node: str = ""
     silent_ms: int | None = None
     """For a recurring operation: the time from the resource's last sign of life to this result, if it is known."""
+    failed_checks: int = 0
+    """If only the resource's check has failed: how many failures in a row on this node were of that kind."""
 
     @property
     def is_killed_start(self) -> bool:
@@ -241,6 +243,9 @@ class RecurringLine(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """The time since the next run should have begun. It is negative before that."""
     took_ms: int = 0
     """How long the latest run took. It is 0 if that is not known, or if the run has no exit code."""
+    timeouts: int = 0
+    """The latest runs that have timed out in a row, while that is no failure."""
+    tolerated_timeouts: int = 0
 
     @property
     def is_overdue(self) -> bool:

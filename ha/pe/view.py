@@ -4,13 +4,14 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 
 from ha.cib.language.history import CONNECTION_HOST, NOT_INSTALLED
 from ha.cib.language.values import integer, is_true
 from ha.pe.core.configuration.resources import is_disabled
 from ha.pe.core.reading import read
 from ha.pe.model.cluster import Cluster, FailedOperation, Node, Resource
+from ha.pe.model.parts import primitives as primitives
 from ha.pe.model.roles import Role
 
 RC_WORDS = {
@@ -52,15 +53,6 @@ def iso_moment(seconds: str | int | None) -> str:
 def _seconds(given: str | int | float | None) -> int:
     count = integer(given) or 0 if isinstance(given, str) else int(given or 0)
     return count if 0 < count <= MAX_SECONDS else 0
-
-
-def primitives(resources: Iterable[Resource]) -> Iterator[Resource]:
-    """Yield every primitive within `resources`, including each clone instance, in configuration order."""
-    for resource in resources:
-        if resource.children:
-            yield from primitives(resource.children)
-        elif resource.is_primitive:
-            yield resource
 
 
 def is_there(node: Node) -> bool:

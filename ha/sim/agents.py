@@ -188,6 +188,14 @@ class Agents:
             then(duration_ms * MS, end)
         return serial
 
+    def check(self, resource_id: str) -> str:
+        """Return why an attempt of the resource's check fails, or "". A rule for the operation "check" makes it."""
+        call = AgentCall(resource_id, "check", 0, 0)
+        if not any(rule.operation == "check" and rule.matches(self._node, call) for rule in self._misbehaviours):
+            return ""
+        self._hooks.agent_failed(resource_id)
+        return "the check was told to fail"
+
     def _connect(self, call: AgentCall) -> None:
         """Announce a migration to its target, if that is reachable.
 

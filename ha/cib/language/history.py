@@ -78,6 +78,10 @@ CANCELLED = "cancelled"
 """The attribute of a recurring operation's result that has its transition key once the operation no longer runs."""
 DIGESTS_OF = "digests-of"
 """The attribute of a demotion that names the earlier operation whose digests it has kept."""
+FAILED_CHECKS = "failed-checks"
+"""The attribute of a failure in which only the resource's check has failed. Its value is `COUNT;TRANSITION_MAGIC`."""
+OF_OPERATION, OF_INTERVAL, LOWERS_TO = "ha_operation", "ha_interval", "ha_lowers_to"
+"""The meta-attributes of a clear_failcount that only lowers one operation's fail count, and keeps the history."""
 
 LAST = "_last_0"
 """The id of a resource's latest non-recurring operation is the resource's id and this suffix."""
@@ -104,6 +108,15 @@ def is_cancelled(entry: Element | Mapping[str, str]) -> bool:
     """
     mark = entry.get(CANCELLED)
     return mark is not None and mark == entry.get("transition-key")
+
+
+def failed_checks(entry: Element) -> int:
+    """Return 0 unless only the check has failed in this entry. Otherwise return the number of such failures in a row.
+
+    As in `is_cancelled`, the mark counts only for its own result.
+    """
+    count, _, magic = (entry.get(FAILED_CHECKS) or "").partition(";")
+    return max(0, integer(count) or 0) if magic == entry.get("transition-magic") else 0
 
 
 def digested_task(entry: Element) -> str:

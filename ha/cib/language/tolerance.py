@@ -19,6 +19,10 @@ def is_valid(text: str) -> bool:
     return re.fullmatch(r"[0-9]{1,3}", text.strip()) is not None
 
 
+def applies_to(operation: str, interval_ms: int) -> bool:
+    return operation == "monitor" and interval_ms > 0
+
+
 def tolerated_timeouts(operation: str, interval_ms: int, text: str | None) -> int:
     """Return the value that is in effect. It is 0 for an invalid one, and for anything but a recurring monitor."""
-    return int(text) if operation == "monitor" and interval_ms > 0 and text and is_valid(text) else 0
+    return int(text) if applies_to(operation, interval_ms) and text and is_valid(text) else 0

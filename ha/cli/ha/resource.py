@@ -157,7 +157,7 @@ def set_values(
     """Change parameters, meta attributes or operations.
 
     A changed parameter usually restarts the resource; --dry-run shows whether it does. A new or changed check is tried
-    first, also in a dry run.
+    first, also in a dry run. Without --monitor, a new check shortens a monitor interval that the agent has advised.
     """
     parameters = changed_values(words, unset, "--unset")
     attributes = changed_values(meta, unset_meta, "--unset-meta")

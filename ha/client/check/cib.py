@@ -7,9 +7,9 @@ error. An unknown parameter, meta attribute or node is a warning.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
-from ha.cib.language import preflight
+from ha.cib.language import preflight, tolerance
 from ha.cib.language.options import ClusterOptions
 from ha.client.check.cib_traps import traps
 from ha.client.check.fence_traps import fence_traps
@@ -17,7 +17,7 @@ from ha.client.check.resource_checks import ResourceChecks
 from ha.client.check.two_nodes import is_pair
 from ha.client.problems import Problem, error, problem, warning
 from ha.client.source.cib import chosen_file
-from ha.client.source.member_reports import member_reports
+from ha.client.source.member_reports import MemberReport, member_reports
 from ha.config import validation
 from ha.config.agents import Catalog
 from ha.config.cluster_findings import constraint_errors, fences, fences_by_watchdog, value_errors
@@ -81,9 +81,19 @@ def warnings(root: Root, data: bytes, cluster: Cluster, catalog: Catalog) -> Ite
     yield from (*traps(cluster), *fence_traps(data))
     checks = ResourceChecks(cluster)
     yield from checks.remote_warnings()
-    if checks.valid and chosen_file() is None:
+    tolerates = cluster.document.root.find(f"configuration//nvpair[@name='{tolerance.NAME}']") is not None
+    if (checks.valid or tolerates) and chosen_file() is None:
         members = [node.name for node in cluster.nodes if node.online and not node.is_remote_kind]
-        yield from checks.release_warnings(member_reports(root, members))
+        reports = member_reports(root, members)
+        yield from checks.release_warnings(reports) if checks.valid else ()
+        yield from intolerant_members(reports) if tolerates else ()
+
+
+def intolerant_members(reports: Mapping[str, MemberReport]) -> Iterator[Problem]:
+    """Yield a warning for each member whose release ignores tolerate-timeouts."""
+    for node in (each.node for each in reports.values() if each.is_before_0_4):
+        text = f"{node} has an earlier release and ignores {tolerance.NAME}, so each timeout is a failure there"
+        yield warning("no-effect", [node, tolerance.NAME], text, f"upgrade {node}")
 
 
 def _is_reported(finding: validation.Finding) -> bool:

@@ -3,12 +3,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from functools import cached_property
 
 from ha.cib.language.checks import ATTRIBUTES, Check, CheckError, read_check
 from ha.client.problems import Problem, error, warning
 from ha.client.source.member_reports import MemberReport
+from ha.config.name_lists import listed
 from ha.pe.model.cluster import Cluster, Resource
 from ha.pe.possible_nodes import possible_nodes
 from ha.pe.view import primitives
@@ -61,15 +62,31 @@ class ResourceChecks:
                 yield warning("check", [name, "remote"], what, remedy)
 
     def release_warnings(self, reports: Mapping[str, MemberReport]) -> Iterator[Problem]:
-        """Yield a warning for each member whose release has no checks."""
+        """Yield a warning for each member whose release has no checks, or lacks keys that they use."""
         for node in (each.node for each in reports.values() if each.gap == "earlier release"):
             what = f"{node} has an earlier release, so no check runs there, nor on any node while it is the DC"
             text = f"{what}; that concerns {', '.join(self.valid)}"
             yield warning("check", [node, "release"], text, f"upgrade {node}")
+        names = [name for name, check in self.valid.items() if check.has_http_keys]
+        for node in (each.node for each in reports.values() if names and drops_http_keys(each)):
+            yield warning("check", [node, "release"], without_http_keys(node, names), f"upgrade {node}")
 
     @cached_property
     def possible_nodes(self) -> dict[str, frozenset[str]]:
         return possible_nodes(self._cluster)
+
+
+def drops_http_keys(member: MemberReport) -> bool:
+    """Return True for a member whose release has checks, but not their keys `host` and `status`."""
+    return member.is_before_0_4 and member.gap is None
+
+
+def without_http_keys(node: str, names: Iterable[str]) -> str:
+    """Return what a member for which `drops_http_keys` holds does to the checks of these resources."""
+    return (
+        f"{node} has release 0.3.0, so the check of {listed(names)} does not run there. While that release is the DC, "
+        "the check runs everywhere without its host and status, and may stop a healthy service"
+    )
 
 
 def _obstacle(root: Root, command: str) -> str:

@@ -8,7 +8,8 @@ keys and values.
 from __future__ import annotations
 
 import copy
-from collections.abc import Mapping, Sequence
+import re
+from collections.abc import Collection, Mapping, Sequence
 
 from lxml import etree
 from lxml.etree import _Element as Element
@@ -38,8 +39,12 @@ def interval_of(operation: Element) -> int:
     return interval_ms(operation.get("interval"))
 
 
+class SharedOperations(ClientError):
+    """A resource shares its operations with another."""
+
+
 class Operations:
-    """The <op> elements of one primitive or template, changed in place. Raises ClientError if others share them."""
+    """The <op> elements of one primitive or template, changed in place. Raises SharedOperations."""
 
     def __init__(self, configuration: Element, primitive: Element) -> None:
         self.primitive = primitive
@@ -53,7 +58,7 @@ class Operations:
         ]
         if any(part.get("id-ref") or part.get("id") in referred for part in parts):
             text = f"{self.name} shares operations with another resource by id-ref"
-            raise ClientError(Exit.UNSAFE, text, "give it its own with: ha config edit")
+            raise SharedOperations(Exit.UNSAFE, text, "give it its own with: ha config edit")
 
     def own(self) -> list[Element]:
         return self.primitive.findall("operations/op")
@@ -104,6 +109,11 @@ def remove(element: Element) -> None:
     container.remove(element)
     if not len(container) and (holder := container.getparent()) is not None:
         holder.remove(container)
+
+
+def sets_interval(settings: Collection[str]) -> bool:
+    """Return True if one of these settings gives a monitor its interval, or removes a monitor."""
+    return any(re.fullmatch(r"monitor(:[^.]+)?(\.interval)?", word) for word in settings)
 
 
 def change(operations: Operations, settings: Mapping[str, Value | None], monitor: str | None, catalog: Catalog) -> None:

@@ -33,7 +33,8 @@ def changed_checks(before: Element, after: Element, steps: Iterable[Step], now_s
             others = new.possible_nodes[name] - running[name] if check.kind == "command" else frozenset()
             running_on = tuple(node for node in cluster_nodes if node in running[name])
             possible_on = tuple(node for node in cluster_nodes if node in others)
-            found.append(ChangedCheck(name, check, running_on, possible_on))
+            possible_dcs = tuple(cluster_nodes) if check.has_http_keys else ()
+            found.append(ChangedCheck(name, check, running_on, possible_on, possible_dcs))
     return tuple(found)
 
 

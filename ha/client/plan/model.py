@@ -134,6 +134,8 @@ class ChangedCheck(msgspec.Struct, frozen=True):
     """The nodes on which the resource runs, and on which the plan leaves it running."""
     possible_on: tuple[str, ...]
     """The other nodes that may run the resource. Empty unless the check is a command."""
+    possible_dcs: tuple[str, ...] = ()
+    """All cluster nodes if the check has keys that a DC of release 0.3.0 would drop. Otherwise empty."""
 
 
 class Plan(msgspec.Struct, frozen=True, kw_only=True):

@@ -37,6 +37,7 @@ def live_findings(cluster: Cluster, observed: Observations) -> Iterator[Finding]
         yield from never_joined(receptions, {node_key(node.name) for node in cluster.nodes}, voters)
     yield from _failing_checks(reports)
     yield from _slow_monitors(reports)
+    yield from _tolerated_timeouts(reports)
     if votings:
         lacking = [name for name in sorted(reports) if name not in votings or name not in receptions]
         earlier = [name for name in lacking if reports[name].release.startswith("0.3.")]
@@ -62,6 +63,20 @@ def _slow_monitors(reports: Mapping[str, NodeReport]) -> Iterator[Problem]:
         for each in report.recurring:
             if each.took_ms and each.took_ms >= SLOW_SHARE * each.timeout_ms:
                 name, took = base_name(each.resource_id), f"{each.took_ms / 1000:.1f} s of {each.timeout_ms / 1000:g} s"
-                text = f"the {each.operation} of {name} on {node} has taken {took}, and its timeout would be a failure"
-                remedy = f"check the load on {node}, or raise that timeout: ha config edit"
-                yield warning("monitor-slow", [name, node], text, remedy)
+                count = f"{each.tolerated_timeouts + 1} timeouts in a row" if each.tolerated_timeouts else "its timeout"
+                text = f"the {each.operation} of {name} on {node} has taken {took}, and {count} would be a failure"
+                yield warning("monitor-slow", [name, node], text, _load_remedy(node))
+
+
+def _tolerated_timeouts(reports: Mapping[str, NodeReport]) -> Iterator[Problem]:
+    """Yield a warning for each monitor whose latest run has timed out. It ends with a result, or with the failure."""
+    for member, report in sorted(reports.items()):
+        for each in (line for line in report.recurring if line.timeouts):
+            name, node = base_name(each.resource_id), each.node or member
+            count = f"{each.timeouts} of the {each.tolerated_timeouts + 1} times in a row that make {name} fail"
+            text = f"the {each.operation} of {name} on {node} has timed out {count}"
+            yield warning("monitor-timed-out", [name, node], text, _load_remedy(node))
+
+
+def _load_remedy(node: str) -> str:
+    return f"check the load on {node}, or raise that timeout: ha config edit"

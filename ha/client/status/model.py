@@ -74,6 +74,8 @@ class ResourceStatus(Struct, frozen=True):
     """How many more instances of a clone would be wanted if no node were offline or in standby."""
     differing: tuple[InstanceState, ...] = ()
     """The nodes on which its state is not `state`, which is `started` as soon as one instance runs."""
+    retry_at_s: int | None = None
+    """If its check has failed and no node is left: the Unix time at which the cluster tries to start it again."""
 
     @property
     def is_missing(self) -> bool:

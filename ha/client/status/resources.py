@@ -14,6 +14,7 @@ from ha.client.problems import Problem, error, warning
 from ha.client.status.instances import WantedInstances
 from ha.client.status.model import InstanceState, ResourceState, ResourceStatus
 from ha.client.status.remote_nodes import explained_connections, is_implicit
+from ha.pe.core.check_retries import check_ban
 from ha.pe.core.configuration.resources import target_role
 from ha.pe.core.kinds.clone import Clone
 from ha.pe.core.status.failcounts import fail_count, has_fail_counts
@@ -206,10 +207,19 @@ def _instance_problems(instance: Resource, failing_nodes: Sequence[Node]) -> Ite
         remedy = f"to see what the cluster does: ha explain {name}"
         yield error("multiple-active", [name], text, remedy, among=(node.name for node in instance.active))
     threshold = instance.ban_after_failures
-    if banned := [node.name for node in failing_nodes if 0 < threshold <= fail_count(node, instance)[0]]:
-        text = f"{name} failed too often on {', '.join(banned)} and may not run there"
-        remedy = f"fix the cause, then: ha resource cleanup {name}"
-        yield warning("failed-too-often", [name], text, remedy, among=banned)
+    if banned := [node for node in failing_nodes if 0 < threshold <= fail_count(node, instance)[0]]:
+        yield _ban_problem(instance, banned)
+
+
+def _ban_problem(instance: Resource, banned: Sequence[Node]) -> Problem:
+    name, by_check = instance.xml_id, [node.name for node in banned if check_ban(instance, node)]
+    lasting = [node.name for node in banned if node.name not in by_check]
+    parts = [f"failed too often on {', '.join(lasting)} and may not run there"] if lasting else []
+    parts += (
+        [f"failed its check on {', '.join(by_check)} and runs there only if no other node is left"] if by_check else []
+    )
+    remedy = f"fix the cause, then: ha resource cleanup {name}"
+    return warning("failed-too-often", [name], f"{name} {'; it '.join(parts)}", remedy, among=[*lasting, *by_check])
 
 
 def unmanaged_problem(resource: Resource) -> Problem:

@@ -9,10 +9,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ha.client.check import cib as check
 from ha.client.problems import Problem, error, told_apart, warning
 from ha.client.status.model import Status
+from ha.pe.core.check_retries import planned_retries
 from ha.pe.core.engine import decide_on
 from ha.pe.model.action import OPTIONAL, PSEUDO, RUNNABLE
 from ha.pe.model.cluster import Action, Cluster, Resource
@@ -35,6 +37,14 @@ class Monitor(Struct, frozen=True):
     node: str
 
 
+class NextRetry(Struct, frozen=True):
+    """When and where the cluster next tries a resource whose check has failed."""
+
+    at_s: int
+    within_s: int
+    nodes: tuple[str, ...]
+
+
 class SchedulerRun(Struct, frozen=True, kw_only=True):
     """The result of one scheduler run, as far as the verdict needs it."""
 
@@ -47,6 +57,8 @@ class SchedulerRun(Struct, frozen=True, kw_only=True):
     monitors: tuple[Monitor, ...] = ()
     unmonitored: tuple[str, ...] = ()
     """The running resources that have no monitor for their role. Fence devices are tested by stonithd instead."""
+    retries: dict[str, NextRetry] = {}
+    """By the id of the primitive."""
 
 
 def run_scheduler(cluster: Cluster) -> SchedulerRun:
@@ -68,7 +80,36 @@ def run_scheduler(cluster: Cluster) -> SchedulerRun:
         errors=(*cycles, *(found for part in parts for found in _frozen(part))),
         monitors=tuple(monitor for own in monitors.values() for monitor in own),
         unmonitored=tuple(dict.fromkeys(unmonitored)),
+        retries=_next_retries(cluster),
     )
+
+
+def with_retries(status: Status, run: SchedulerRun) -> Status:
+    """Return the status with the time of each resource's next retry."""
+    resources = (
+        replace(each, retry_at_s=run.retries[each.id].at_s) if each.id in run.retries else each
+        for each in status.resources
+    )
+    return replace(status, resources=tuple(resources))
+
+
+def _next_retries(cluster: Cluster) -> dict[str, NextRetry]:
+    nodes: dict[str, dict[int, dict[str, None]]] = {}
+    for resource, ban, at_s in planned_retries(cluster):
+        nodes.setdefault(resource.xml_id, {}).setdefault(max(at_s, cluster.now), {})[ban.node.name] = None
+    earliest = {name: min(by_time) for name, by_time in nodes.items()}
+    return {name: NextRetry(at_s, at_s - cluster.now, tuple(nodes[name][at_s])) for name, at_s in earliest.items()}
+
+
+def retry_problems(run: SchedulerRun) -> Iterator[Problem]:
+    """Yield a warning for each resource that waits for the end of a pause."""
+    for name, retry in run.retries.items():
+        when = f"in {retry.within_s} s" if retry.within_s else "now"
+        text = (
+            f"{name} has no node left after its check failed; the cluster tries {', '.join(retry.nodes)} again {when}"
+        )
+        remedy = f"repair what the check tests; to try at once: ha resource cleanup {name}"
+        yield warning("check-retry", [name], text, remedy, among=retry.nodes)
 
 
 def scheduler_problems(run: SchedulerRun, status: Status, *, is_settled: bool) -> Iterator[Problem]:

@@ -37,7 +37,7 @@ from ha.client.status.monitors import monitor_findings
 from ha.client.status.observations import Observations
 from ha.client.status.own_standby import with_own_standbys
 from ha.client.status.readiness import NO_ANSWER, readiness_findings, readiness_of
-from ha.client.status.scheduling import run_scheduler, scheduler_problems
+from ha.client.status.scheduling import retry_problems, run_scheduler, scheduler_problems, with_retries
 from ha.client.status.stalls import stall_problems
 from ha.crm.msg import RestartLoop
 from ha.pe.core.status.failcounts import base_name
@@ -74,7 +74,8 @@ def judge(cluster: Cluster, observed: Observations) -> Status:
         found += slow_stop_problems(cluster, status.actions)
         is_settled = _is_settled(cluster, observed)
         run = run_scheduler(cluster)
-        status = replace(status, planned=len(run.work))
+        status = with_retries(replace(status, planned=len(run.work)), run)
+        found += retry_problems(run)
         found += _of_check("scheduler", scheduler_problems(run, status, is_settled=is_settled))
         found += _of_check("monitors", monitor_findings(run, observed, is_settled=is_settled))
     found += local.restart_problems(_restart_loops(status, observed))

@@ -8,7 +8,7 @@ from typing import Any
 
 from lxml import etree
 
-from ha.cib.language import checks, preflight
+from ha.cib.language import checks, preflight, tolerance
 from ha.cib.language.acceptances import accepted_id, is_acceptance
 from ha.cib.language.option import Option
 from ha.cib.language.options import BY_NAME, ClusterOptions
@@ -95,6 +95,10 @@ def remark_on_limits(root: etree._Element, remarks: Remarks) -> None:
 
 
 def remark_on_checks(root: etree._Element, remarks: Remarks) -> None:
+    for pair in root.iterfind(f"configuration//meta_attributes/nvpair[@name='{tolerance.NAME}']"):
+        if tolerance.is_valid(value := pair.get("value", "")) and int(value):
+            what = f"{tolerance.NAME}={value}: Pacemaker ignores it, so a monitor's first timeout is a failure"
+            remarks.changed(pair, what, "raise the monitor's timeout")
     for pair in root.iterfind("configuration/resources//meta_attributes/nvpair"):
         if pair.get("name") in map(checks.ATTRIBUTES.get, checks.KINDS) and pair.get("value"):
             what = f"{pair.get('name')}: Pacemaker ignores the check, so a start does not wait for it"

@@ -8,6 +8,7 @@ attribute_sets, resources, meta_fields, constraints, remote_nodes, alerts
                     the parts of the vocabulary that have short forms
 drafts              elements as the file describes them, before they have ids
 advice              completes drafts from the agents' metadata
+check_intervals     shortens the advised intervals of a resource that gets a check
 member_order        keeps or questions an order that depends on the keys of a mapping
 matching, updating  pair drafts with existing elements, and change those as little as possible
 checking            ids, references and grammar of the result

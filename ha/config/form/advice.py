@@ -52,7 +52,7 @@ def agent_of(draft: Draft) -> Agent | None:
 
 
 def needs_metadata(draft: Draft) -> bool:
-    return draft.wants_advice or any(op.attributes.get("interval") == "" for op in _ops(draft))
+    return draft.wants_advice or any(op.attributes.get("interval") == "" for op in operations_of(draft))
 
 
 def complete_operations(
@@ -65,7 +65,7 @@ def complete_operations(
     agent = agent_of(draft)
     is_advised = draft.wants_advice and agent is not None and catalog is not None
     actions = [] if agent is None or catalog is None else _actions(catalog, agent, old)
-    ops = _ops(draft)
+    ops = operations_of(draft)
     is_promotable = any(each.tag == "master" or _has_flag(each, "promotable") for each in parents)
     if is_advised and not ops:
         ops.append(op_draft(draft.place, {"name": "monitor", "interval": ""}))
@@ -73,6 +73,7 @@ def complete_operations(
     for op in ops:
         if op.attributes.get("interval") == "":
             op.attributes["interval"] = _advised(actions, op).interval or DEFAULT_MONITOR_INTERVAL
+            op.is_interval_advised = True
             name_op(op)
     if not is_advised:
         return
@@ -96,16 +97,16 @@ def complete_operations(
     draft.children.append(Draft("operations", draft.place, children=ops))
 
 
-def _ops(draft: Draft) -> list[Draft]:
+def operations_of(draft: Draft) -> list[Draft]:
     return [op for block in draft.children if block.tag == "operations" for op in block.children]
 
 
 def _has_flag(resource: Draft, name: str) -> bool:
-    pairs = (pair.attributes for pair in _meta_pairs(resource))
+    pairs = (pair.attributes for pair in meta_pairs(resource))
     return any(pair.get("name") == name and is_true(pair.get("value")) for pair in pairs)
 
 
-def _meta_pairs(holder: Draft) -> list[Draft]:
+def meta_pairs(holder: Draft) -> list[Draft]:
     return [pair for each in holder.children if each.tag == "meta_attributes" for pair in each.children]
 
 
@@ -148,7 +149,8 @@ def _promoted_monitor(monitor: Draft, actions: Sequence[Action]) -> Draft:
     """Return a monitor for the promoted role, which `monitor` does not cover. The two need different intervals."""
     promoted = op_draft(monitor.place, {**monitor.attributes, "role": "Promoted"})
     promoted.attributes.pop("id", None)
-    for pair in (each for each in _meta_pairs(monitor) if each.attributes.get("name") == tolerance.NAME):
+    promoted.is_interval_advised = monitor.is_interval_advised
+    for pair in (each for each in meta_pairs(monitor) if each.attributes.get("name") == tolerance.NAME):
         own = replace(pair, attributes={key: value for key, value in pair.attributes.items() if key != "id"})
         promoted.children = [Draft("meta_attributes", pair.place, children=[own], id_words=("meta",))]
     other_ms = interval_ms(monitor.attributes["interval"])

@@ -42,6 +42,8 @@ class Draft(Struct, eq=False):
     """For a constraint: the name of a cloned resource does not stand for its clone."""
     wants_advice: bool = False
     """For a primitive or template: the file does not list its operations, so the agent's metadata supplies them."""
+    is_interval_advised: bool = False
+    """For an operation: the file does not give its interval."""
     is_only_a_connection: bool = False
     """For a node: it has only the key `remote`, so it needs no entry in <nodes>."""
     name: str | None = None

@@ -21,6 +21,7 @@ from ha.cib.model.pacemaker_syntax import guard
 from ha.cib.model.sections import SECTIONS as CIB_SECTIONS
 from ha.config.agents import Catalog
 from ha.config.form.advice import agent_of, complete_agent, complete_operations, needs_metadata
+from ha.config.form.check_intervals import shorten_intervals
 from ha.config.form.checking import as_cib, check
 from ha.config.form.constraints import RESOURCE_ATTRIBUTES, id_words
 from ha.config.form.drafts import Draft, Item, Remarks, Secret
@@ -303,6 +304,7 @@ def _complete_resources(resources: Draft, old: Element, catalog: Catalog | None,
         catalog.load(filter(None, (agent_of(draft) for draft, _ in incomplete)))
     for draft, parents in incomplete:
         complete_operations(draft, parents[1:], existing.get(draft.attributes["id"]), catalog, timeout_ms)
+    shorten_intervals([draft for draft, _ in primitives], existing)
 
 
 def _kept(tag: str, draft: Draft, old: Element, given: Collection[str]) -> set[Element]:

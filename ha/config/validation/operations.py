@@ -5,8 +5,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ha.cib.language import tolerance
 from ha.cib.language.element import Element, attribute_values
 from ha.cib.language.values import interval_ms
+from ha.config.remote_nodes import REMOTE
 from ha.config.validation.attributes import META, place_of
 from ha.config.validation.finding import Finding
 from ha.config.validation.parameters import PARAMETERS
@@ -18,7 +20,7 @@ _CALLED_ONCE = frozenset({"notify", "reload", "migrate"})
 
 
 def operation_findings(tree: Tree) -> Iterator[Finding]:
-    """Yield a warning for each operation that cannot recur, is defined twice, or has an on-fail that it cannot have."""
+    """Yield a warning for each operation that cannot recur, is defined twice, or has a setting that it cannot have."""
     for resource in tree.resources:
         first: dict[tuple[str, int], Element] = {}
         for op in tree.operations(resource):
@@ -31,6 +33,18 @@ def operation_findings(tree: Tree) -> Iterator[Finding]:
             if name == "stop" and (word := op.get("on-fail", "")).lower() in STOP_ON_FAIL_REFUSED - {"demote"}:
                 text = f"on-fail={word} has no effect on a stop: a failed one fences the node or blocks the resource"
                 yield _finding(resource, op, "on-fail", text, "write block or fence, or remove it")
+            yield from _tolerance_findings(tree, resource, op)
+
+
+def _tolerance_findings(tree: Tree, resource: Element, op: Element) -> Iterator[Finding]:
+    if not any(pair.name == tolerance.NAME for pair in tree.pairs(op, META)):
+        return
+    if not tolerance.applies_to(op.get("name", ""), interval_ms(op.get("interval"))):
+        text = f"{tolerance.NAME} has no effect on {label(op)}: only a recurring monitor's timeout can be tolerated"
+        yield _finding(resource, op, tolerance.NAME, text, "remove it, and raise that operation's timeout instead")
+    elif tree.agent_of(resource) == REMOTE:
+        text = f"{tolerance.NAME} has no effect: a timeout of this monitor ends the connection"
+        yield _finding(resource, op, tolerance.NAME, text, "remove it, and raise the monitor's timeout instead")
 
 
 def _settings(tree: Tree, op: Element) -> dict[str, str]:

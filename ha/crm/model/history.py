@@ -20,6 +20,7 @@ from ha.cib.language.digests import (
 from ha.cib.language.history import (
     ANNOUNCED,
     ARRIVAL,
+    FAILED_CHECKS,
     LAST,
     LAST_FAILURE,
     NOT_RUNNING,
@@ -213,6 +214,8 @@ def entries(result: OperationResult, node: str, metadata: AgentTraits | None = N
         ids.insert(0, name + LAST_FAILURE)
     common = _attributes(result, node, metadata)
     found = [{"id": each, **common} for each in ids]
+    if result.failed_checks:
+        found[0][FAILED_CHECKS] = f"{result.failed_checks};{common['transition-magic']}"
     if ARRIVES_FROM in result.meta:
         found[-1]["crm-debug-origin"] = ARRIVAL
     return found

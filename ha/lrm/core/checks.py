@@ -123,7 +123,7 @@ class Checks:
         if not result.failure:
             return self._end(held, held.outcome)
         reason = f"{held.check} did not pass: {result.failure}"
-        failed = replace(held.outcome, rc=codes.ERR_GENERIC, exit_reason=reason, output="")
+        failed = replace(held.outcome, rc=codes.ERR_GENERIC, exit_reason=reason, output="", is_check_failure=True)
         if result.is_permanent:
             return self._end(held, failed)
         if self._outbox.now >= held.deadline:
@@ -149,7 +149,7 @@ class Checks:
         rc = codes.FAILED_PROMOTED if is_promoted else codes.ERR_GENERIC
         times = f" {count} times in a row" if count > 1 else ""
         reason = f"{check} failed{times}: {result.failure}"
-        return self._end(held, replace(held.outcome, rc=rc, exit_reason=reason, output=""))
+        return self._end(held, replace(held.outcome, rc=rc, exit_reason=reason, output="", is_check_failure=True))
 
     def _end(self, held: _Held, outcome: AgentResult) -> Ending:
         job = held.task.job

@@ -17,7 +17,7 @@ from ha.lrm.core.resources import Resources
 from ha.lrm.core.slots import Slots
 from ha.lrm.core.stop_escalation import StopEscalation
 from ha.lrm.core.watches import Watches
-from ha.lrm.model import codes
+from ha.lrm.model import codes, tolerance
 from ha.lrm.model.execution import (
     AgentResult,
     CheckResult,
@@ -26,11 +26,11 @@ from ha.lrm.model.execution import (
 )
 from ha.lrm.model.peers import CRMD
 from ha.lrm.model.queue import HAS_MIGRATED, RELOADS, STOP, Recurring, ResourceQueue, Task, timeout_ms
-from ha.lrm.model.results import describe, failure_details, refused_result, result_of
+from ha.lrm.model.results import check_failures_in_a_row, describe, failure_details, refused_result, result_of
 from ha.lrm.msg import (
     OperationResult,
 )
-from ha.machine import Level, Outbox
+from ha.machine import Instant, Level, Outbox
 from ha.remote.msg import ConnectionOperationDone
 from ha.stonith.msg import DeviceOperationDone
 
@@ -134,6 +134,8 @@ class Completion:
         )  # fmt: skip
         if result.operation in RELOADS and queue.is_promoted:
             result = replace(result, promoted=True)
+        if outcome.is_check_failure:
+            result = replace(result, failed_checks=check_failures_in_a_row(result, queue.last_failure))
         if queue.pending_cleanups:
             if not task.discard:
                 self._outbox.send(CRMD, result)
@@ -150,17 +152,32 @@ class Completion:
             if again and queue.has_migrated:
                 self._slots.reject_waiting(queue, again, HAS_MIGRATED)
             return
-        known = task.recurring
+        self._conclude_run(queue, task, task.recurring, result, outcome.started_ms or task.begun_ms)
+
+    def _conclude_run(
+        self, queue: ResourceQueue, task: Task, known: Recurring, result: OperationResult, began_at: Instant
+    ) -> None:
+        """Schedule the next run of a recurring operation, and report this one unless it is excused or tolerated."""
+        drop, previous, timeouts = "" if task.worker else task.job, known.last, known.timeouts
         known.took_ms = result.exec_ms if result.status == "done" else 0
+        is_excused = self._excuses.excuse(result, began_at)
+        is_tolerated = not is_excused and tolerance.count_run(queue, known, result)
         self._recurring.schedule_next_run(queue, known)
-        if self._excuses.excuse(result, outcome.started_ms or task.begun_ms):
+        if is_excused:
             self._drop_excused(queue, known, drop)
             return
+        if known.process_ended_at is not None and known.process_ended_at <= began_at:
+            known.process_ended_at = None
+        if is_tolerated:
+            self._outbox.log("warning", *tolerance.warning_of(known))
+            result = previous or tolerance.assumed_result(result)
         changed = previous is None or (previous.rc, previous.status) != (result.rc, result.status)
         if previous is not None and result.resource.is_connection:
             changed = previous.rc != result.rc  # a timeout and the error that follows it are one loss
         if changed:
             self._report(queue, result, known, drop)
+        elif known.timeouts != timeouts:
+            self._resources.save(queue, drop)
         else:
             self._jobs.drop(drop)
         if task.worker is None:

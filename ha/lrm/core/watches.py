@@ -97,6 +97,7 @@ class Watches:
         self._remove(serial)
         if outcome.dead and watch.adopted:
             self._outbox.log("info", f"{watch.resource_id}: {outcome.reason}; running its monitor now")
+            watch.operation.process_ended_at = self._outbox.now
             self._outbox.arm_at(watch.timer, self._outbox.now)
             return
         operation = (watch.resource_id, watch.operation.key)
@@ -119,7 +120,7 @@ class Watches:
             self._triggered_at.get(watch.timer, self._outbox.now - MIN_TRIGGER_GAP_MS) + MIN_TRIGGER_GAP_MS,
         )
         self._triggered_at[watch.timer] = due
-        watch.operation.alive_at = self._outbox.now
+        watch.operation.alive_at = watch.operation.process_ended_at = self._outbox.now
         text = f"{watch.resource_id}: its process {watch.pid} has exited; running {watch.operation.key[0]} now"
         self._outbox.log("warning", text)
         self._outbox.arm_at(watch.timer, due)

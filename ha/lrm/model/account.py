@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from ha.lrm.model.queue import Recurring, ResourceQueue, Task, timeout_ms
+from ha.lrm.model.tolerance import limit_of
 from ha.lrm.msg import Account, FailingCheck, OperationLine, RecurringLine
 from ha.machine import Instant
 
@@ -35,6 +36,8 @@ def _recurring_line(queue: ResourceQueue, known: Recurring, now: Instant) -> Rec
         running_ms=now - task.begun_ms if task is not None and task.recurring is known else None,
         late_ms=None if known.due_at is None else now - known.due_at,
         took_ms=known.took_ms,
+        timeouts=known.timeouts,
+        tolerated_timeouts=limit_of(request),
     )
 
 

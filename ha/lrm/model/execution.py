@@ -69,6 +69,8 @@ class AgentResult(msgspec.Struct, frozen=True, kw_only=True):
     """The job was adopted before any runner started it, and will never run."""
     agent_stamp: int = 0
     """A value that changes when the agent's file does, or 0 if it is not known."""
+    is_check_failure: bool = False
+    """The agent has succeeded, and the resource's check has turned that into this failure."""
 
 
 class RunAlertAgent(msgspec.Struct, frozen=True, kw_only=True):

@@ -76,6 +76,10 @@ class Recurring(Struct, eq=False):
     """How long that run took, or 0 if it has no exit code."""
     due_at: Instant | None = None
     """When the pending or the next run should begin, at the latest. None on a remote node, which has its own timers."""
+    timeouts: int = 0
+    """The latest runs that have timed out in a row, while that is tolerated."""
+    process_ended_at: Instant | None = None
+    """When the resource's watched process exited, until a run that began later has ended."""
 
     @property
     def key(self) -> RecurringKey:
@@ -336,7 +340,7 @@ class ResourceQueue(Struct, eq=False):
             last=self.last,
             last_failure=self.last_failure,
             recurring=[
-                RecurringRecord(order=known.request, call_id=known.call_id, last=known.last)
+                RecurringRecord(order=known.request, call_id=known.call_id, last=known.last, timeouts=known.timeouts)
                 for _, known in sorted(self.recurring.items())
             ],
             recent=list(self.recent),
@@ -357,7 +361,7 @@ class ResourceQueue(Struct, eq=False):
             for result in record.recent:  # an older lrmd, upgraded in place, saved the parameters only there
                 queue._remember_parameters(result)
         for kept in record.recurring:
-            known = Recurring(kept.order, kept.call_id, kept.last)
+            known = Recurring(kept.order, kept.call_id, kept.last, timeouts=kept.timeouts)
             queue.recurring[known.key] = known
         return queue
 

@@ -43,6 +43,7 @@ class RecurringRecord(msgspec.Struct, frozen=True, kw_only=True):
     order: RunOperation
     call_id: int
     last: OperationResult | None = None
+    timeouts: int = 0
 
 
 class ResourceRecord(msgspec.Struct, frozen=True, kw_only=True):

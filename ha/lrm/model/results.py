@@ -10,6 +10,9 @@ from ha.lrm.model.execution import AgentResult
 from ha.lrm.model.queue import Task
 from ha.lrm.msg import ExecutionStatus, OperationResult, RunOperation
 
+SERIES_GAP_S = 900
+"""A failure of a check begins a new series if the previous one is this long ago."""
+
 
 def result_of(
     task: Task,
@@ -61,6 +64,14 @@ def result_of(
         silent_ms=silent_ms,
         deleted=deleted,
     )
+
+
+def check_failures_in_a_row(result: OperationResult, last_failure: OperationResult | None) -> int:
+    """Return `failed_checks` for a result in which only the check has failed."""
+    if last_failure is None:
+        return 1
+    gap_s = result.last_run_s - last_failure.last_run_s - last_failure.exec_ms // 1000
+    return 1 if gap_s > SERIES_GAP_S else last_failure.failed_checks + 1
 
 
 def refused_result(request: RunOperation, reason: str, *, stale: bool) -> OperationResult:

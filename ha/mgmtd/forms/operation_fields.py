@@ -31,7 +31,7 @@ def new_section(metadata: Metadata) -> FormSection:
     for name in _actions(metadata):
         advice = advice_for(metadata.actions, name)
         fields += _fields(name, name, replace(advice, interval=advice.interval or DEFAULT_MONITOR_INTERVAL), {})
-    return FormSection("Operations", fields, "An empty field takes the agent's advice.")
+    return FormSection("Operations", fields, "An empty field takes the agent's advice. A check shortens the interval.")
 
 
 def stored_section(configuration: Element, primitive: Element, metadata: Metadata) -> FormSection:

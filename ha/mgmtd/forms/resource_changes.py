@@ -13,7 +13,9 @@ from lxml.etree import _Element as Element
 from msgspec.structs import replace
 
 from ha.client import changes, resources
+from ha.client.editing.check_intervals import shorten_for_new_check
 from ha.client.editing.editor import Editor
+from ha.client.editing.operations import sets_interval
 from ha.client.editing.values import Values
 from ha.client.proposals import Proposal, Proposer
 from ha.client.secrets.masked_cib import for_plan
@@ -71,6 +73,8 @@ def edit(root: Root, name: str, values: Entries, *, for_writing: bool) -> Propos
             del edited.attrib["description"]
         if settings := settings_of(entries):
             resources.change_operations(configuration, name, settings, None, proposer.catalog)
+        if not sets_interval(settings):
+            shorten_for_new_check(proposer.before, configuration, name, proposer.catalog)
         if "group" in entries:
             if entries["group"] not in ("", *groups(configuration)):
                 require_new_name(proposer.before, "group", entries["group"])

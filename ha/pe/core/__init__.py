@@ -9,6 +9,7 @@ Start with `stages`, which lists the steps of a scheduler run in order.
   instances/      placement, promotion and notification of the instances of clones and bundles
   constraints/    reads location, colocation, order and ticket constraints
   placement/      computes node scores and assigns resources to nodes
+  check_retries   lifts the bans that a resource's check has caused, once it has no node left
   actions/        creates actions and orders them
   graph/          writes the transition graph
 """

@@ -15,6 +15,7 @@ from ha.pe.core.actions.probes import schedule_probes
 from ha.pe.core.actions.refreshed import wait_for_refreshed
 from ha.pe.core.actions.remote import order_remote_actions
 from ha.pe.core.actions.shutdown import shutdown_action
+from ha.pe.core.check_retries import schedule_retries
 from ha.pe.core.configuration.changes import handle_changes, run_deferred_checks
 from ha.pe.core.constraints.location import apply_locations, apply_node_health
 from ha.pe.core.constraints.section import read_constraints
@@ -40,6 +41,7 @@ def decide(cluster: Cluster, link_bans: Iterable[Ban] = ()) -> None:
         resource.internal_constraints()
     handle_changes(cluster)
     assign_all(cluster)
+    schedule_retries(cluster)
     create_actions(cluster)
     order_remote_actions(cluster)
     schedule_fencing_and_shutdowns(cluster)

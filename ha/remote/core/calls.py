@@ -14,7 +14,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ha.cib.language.history import MAX_EXIT_CODE
-from ha.lrm.model import codes
+from ha.lrm.model import codes, tolerance
 from ha.lrm.model.classes import MAX_EXIT_REASON_LENGTH, MAX_OUTPUT_LENGTH, Surroundings, call, clean
 from ha.lrm.model.execution import AgentResult
 from ha.lrm.model.queue import DEFAULT_TIMEOUT_MS
@@ -66,6 +66,7 @@ def exec_request(request: RunOperation, parameters: Mapping[str, str]) -> protoc
             for name, value in environment.items()
             if name.startswith("OCF_RESKEY_") or name == "OCF_CHECK_LEVEL"
         },
+        reports_every_run=tolerance.limit_of(request) > 0,
     )
 
 
@@ -190,6 +191,8 @@ class Calls:
     def _on_overdue(self, known: Call, limit_ms: int) -> None:
         if not known.request.interval_ms:
             self._detach(known)
+        elif known.request.reports_every_run:  # this timeout may be tolerated, so a silent daemon must cause more
+            known.timer = self._context.start_timer("guard", limit_ms, lambda: self._on_overdue(known, limit_ms))
         reason = f"pacemaker-remoted has not reported a result within {limit_ms} ms"
         late = AgentResult(rc=codes.ERR_GENERIC, status="timeout", exit_reason=reason, exec_ms=limit_ms)
         known.on_outcome(known.call_id, late)

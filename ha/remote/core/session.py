@@ -13,7 +13,7 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from ha.lrm.model import codes
+from ha.lrm.model import codes, tolerance
 from ha.lrm.model.admission import check_limits
 from ha.lrm.model.execution import AgentResult
 from ha.lrm.model.queue import (
@@ -258,12 +258,15 @@ class Session:
     def _report(self, queue: ResourceQueue, task: Task, outcome: AgentResult) -> None:
         """Send and remember a result, unless it repeats the last one of a recurring operation."""
         previous = task.recurring.last if task.recurring else None
-        if previous is not None and (previous.rc, previous.status) == (outcome.rc, outcome.status):
-            return
         result = result_of(
             task, outcome, previous, wall_offset_ms=self._context.wall_offset_ms,
             newest_change_s=queue.newest_change_s(), deleted=bool(queue.pending_cleanups) and task.recurring is None,
         )  # fmt: skip
+        if task.recurring is not None and tolerance.count_run(queue, task.recurring, result):
+            self._context.outbox.log("warning", *tolerance.warning_of(task.recurring))
+            result = previous or tolerance.assumed_result(result)
+        if previous is not None and (previous.rc, previous.status) == (result.rc, result.status):
+            return
         result = replace(result, node=self._node, promoted=result.operation in RELOADS and queue.is_promoted)
         if not result.deleted:
             queue.remember(result, task.recurring)

@@ -87,6 +87,8 @@ class Exec(Struct, frozen=True, kw_only=True):
     user_data: str = ""
     parameters: Mapping[str, str] = {}
     """The agent gets each with the prefix OCF_RESKEY_."""
+    reports_every_run: bool = False
+    """Otherwise a recurring operation reports only the changes of its result."""
 
 
 class Cancel(Struct, frozen=True):
@@ -160,9 +162,8 @@ def _exec_command(request: Exec) -> etree._Element:
         "rsc_start_delay": 0,  # the daemon would hold up all operations of the resource for it
     }
     # A recurring operation that the daemon merges with another client's keeps that client, so it must notify all.
-    root = _command(
-        "lrmd_rsc_exec", _NOTIFY_ONLY_CHANGES if request.interval_ms else _NOTIFY_ONLY_THIS_CLIENT, arguments
-    )
+    of_recurring = 0 if request.reports_every_run else _NOTIFY_ONLY_CHANGES
+    root = _command("lrmd_rsc_exec", of_recurring if request.interval_ms else _NOTIFY_ONLY_THIS_CLIENT, arguments)
     parameters = etree.SubElement(root[0][0], "attributes")
     for name, value in sorted(request.parameters.items()):
         if _ATTRIBUTE_NAME.fullmatch(name):

@@ -2,7 +2,7 @@
 """A fake of `ha.lrm.io` and its runners. Agents outlive lrmd, and their results wait for the restarted lrmd.
 
 Not simulated: the output of agents, watching the processes of resources, detailed metadata, and missing agents.
-The check of a resource always passes, and a drill has no result.
+The check of a resource takes no time, and a drill has no result.
 """
 
 from __future__ import annotations
@@ -127,7 +127,7 @@ def serve(world: World, process: Process, operation: str, request: object) -> No
                 operation, stop_order(shared.kept[shared.newest].xml) if shared.newest else FileNotFoundError()
             )
         case RunCheck():
-            process.finish(operation, CheckResult())
+            process.finish(operation, CheckResult(failure=process.host.agents.check(request.resource_id)))
         case RunDrillJob():
             process.finish(operation, DrillEnded(drill=request.request.drill, failure="simulated nodes have no files"))
         case RunAlertAgent():

@@ -135,6 +135,20 @@ def test_another_dc_ends_the_case_without_the_first_ones_log(story):
     assert "Duration: about 2 h 1 min" in story.sent[-1].text
 
 
+def test_the_retries_after_a_failed_check_are_one_problem(story):
+    story.fail("web")
+    for pause_s in (5, 10, 20, *[30] * 40):
+        story.log(logged.RecoveryResourceFailed(story.now_ms, "web", "start", "n2", 20_000))
+        story.after(2, down=["db"], planned=1)  # the first member of its group is moving
+        story.log(logged.RecoveryDone(story.now_ms, "idle", True, ("web",), 1))
+        story.after(pause_s - 2, down=["web"])
+        story.after(20, down=["web"], planned=1)
+    story.recover("web")
+    story.after(10)
+    assert [each.state for each in story.sent if each.state != "update"] == ["problem", "over"]
+    assert len(story.sent) <= 3
+
+
 def test_a_resource_that_keeps_restarting_is_one_problem(story):
     for _ in range(5):
         story.fail("web")

@@ -257,6 +257,15 @@ def test_a_monitor_close_to_its_timeout_is_a_warning():
     assert problem.id == "monitor-slow:a,n2" and "has taken 15.0 s of 20 s" in problem.text
 
 
+def test_a_tolerated_timeout_is_a_warning_until_the_next_result():
+    def after(timeouts):
+        return status(None, member("n2", recurring=(replace(MONITOR, timeouts=timeouts, tolerated_timeouts=2),)))
+
+    problem = only_warning(after(1))
+    assert problem.id == "monitor-timed-out:a,n2" and "has timed out 1 of the 3 times in a row" in problem.text
+    assert after(0).problems == ()
+
+
 def test_a_failing_check_is_a_warning_without_secrets():
     failing = FailingCheck(resource_id="a:1", check="check probe", failures=1, limit=3, reason="password=s3cret")
     found = on_all(seeing("n2", failing_checks=(failing,)))

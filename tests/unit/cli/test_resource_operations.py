@@ -44,6 +44,35 @@ def test_monitors_are_selected_by_role_or_interval(file):
     assert [op["interval"] for op in operations(file) if op["name"] == "monitor"] == ["0s"]
 
 
+def test_tolerate_timeouts_is_a_key_of_an_operation(file):
+    ha("resource create x Dummy --promotable --op monitor.tolerate-timeouts=2")
+    assert found(file, "//op/meta_attributes/nvpair[@name='tolerate-timeouts']/@value") == ["2", "2"]
+    assert "from 0 to 999" in ha("resource set x --op monitor.tolerate-timeouts=-1", 78)
+    ha("resource set x --unset-op monitor.tolerate-timeouts")
+    assert found(file, "//nvpair[@name='tolerate-timeouts']") == []
+
+
+@pytest.mark.parametrize(("created", "changed", "intervals"), [
+    ("--meta check-tcp=127.0.0.1:1", "", ["4s"]), ("", "", ["4s"]), ("--promotable", "", ["4s", "3s"]),
+    ("--monitor 30s", "", ["30s"]), ("", "--monitor 10s", ["10s"]), ("", "--op monitor.interval=10s", ["10s"]),
+    ("--monitor false", "", ["0s"]), ("--stopped", "--meta check-failures=2", ["9s"]),
+    ("--meta check-tcp=127.0.0.1:1 --monitor 10s", "", ["10s"]),
+])  # fmt: skip
+def test_a_new_check_shortens_only_an_advised_interval(file, created, changed, intervals):
+    ha(f"resource create x Dummy {created}")
+    ha(f"resource set x --meta check-tcp=127.0.0.1:2 {changed}")
+    assert [op["interval"] for op in operations(file) if op["name"] == "monitor"] == intervals
+
+
+def test_a_new_check_brings_a_monitor_and_leaves_a_template_alone(file):
+    apply(
+        file, "resources: {t: {is-template: true, agent: Dummy}, x: {template: t}, y: {agent: Dummy, operations: []}}"
+    )
+    for name in "xy":
+        ha(f"resource set {name} --meta check-tcp=127.0.0.1:1")
+    assert [operations(file, name)[0]["interval"] for name in "txy"] == ["10s", "4s", "4s"]
+
+
 def test_a_template_is_overridden_and_not_changed(file):
     apply(
         file, "resources: {t: {is-template: true, agent: Dummy, operations: {stop: {timeout: 9s}}}, x: {template: t}}"

@@ -5,8 +5,15 @@ import json
 
 import pytest
 
+from ha.client.check.cib import intolerant_members
+from ha.client.source.member_reports import MemberReport
+from ha.config.convert.extensions import remark_on_checks
+from ha.config.convert.model import Remarks
 from ha.config.form.fields import Usage
 from ha.config.form.resources import export_resources
+from ha.config.validation.attributes import value_findings
+from ha.config.validation.operations import operation_findings
+from ha.config.validation.tree import Tree
 from tests.unit.form.samples import applied, refusal, xml
 
 
@@ -42,3 +49,27 @@ def test_an_export_applies_without_a_change(monitor, keys):
 ])  # fmt: skip
 def test_a_mistake_is_refused(value, text):
     assert text in refusal(shop(f"monitor: {{tolerate-timeouts: {value}}}"))
+
+
+@pytest.mark.parametrize(("text", "words"), [
+    (shop("operations: {start: {tolerate-timeouts: 1}}"), "only a recurring monitor"),
+    (shop("monitor: {interval: 0, tolerate-timeouts: 1}"), "only a recurring monitor"),
+    ("nodes: {far: {remote: {monitor: {tolerate-timeouts: 1}}}}", "ends the connection"),
+    ("defaults: {operation: {tolerate-timeouts: often}}", "expected a whole number"),
+])  # fmt: skip
+def test_validation_names_a_value_without_effect(text, words):
+    tree = Tree(applied(text)[0])
+    (finding,) = (*operation_findings(tree), *value_findings(tree))
+    assert words in finding.text
+
+
+def test_a_node_of_an_earlier_release_is_named():
+    reports = {"n1": MemberReport("n1", release="0.4.0"), "n2": MemberReport("n2", release="0.3.0")}
+    assert [each.id for each in intolerant_members(reports)] == ["no-effect:n2,tolerate-timeouts"]
+
+
+@pytest.mark.parametrize(("count", "named"), [(2, 1), (0, 0)])
+def test_the_way_back_to_pacemaker_names_it(count, named):
+    remarks = Remarks()
+    remark_on_checks(applied(f"defaults: {{operation: {{tolerate-timeouts: {count}}}}}"), remarks)
+    assert len(remarks.made) == named

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import TypeAlias
 
-from ha.attrd.model import last_failure_name
+from ha.attrd.model import fail_count_name, last_failure_name
 from ha.attrd.msg import ClearFailures, ClearNode, CountFailure, Scope, UpdateAttribute, Updated
 from ha.crm.core.member.configuration import KnownConfiguration
 from ha.crm.core.member.context import Context
@@ -75,6 +75,13 @@ class FailCounts:
             request_id=self._context.new_request_id(), resource_id=resource_id, node=node, operation=operation,
             interval_ms=interval_ms,
         ))  # fmt: skip
+
+    def lower(self, resource_id: str, node: str, operation: str, interval_ms: int, count: int) -> None:
+        """Set the fail count of one operation to a lower number."""
+        if count:
+            self.set_attribute(node, fail_count_name(resource_id, operation, interval_ms), str(count))
+        else:
+            self.clear(resource_id, node, operation, interval_ms)
 
     def clear_node(self, node: str, scope: Scope = "all") -> None:
         """Delete the transient attributes of a remote node."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from ha.cib.language.history import NOT_INSTALLED, OK
+from ha.cib.language.history import LOWERS_TO, NOT_INSTALLED, OF_INTERVAL, OF_OPERATION, OK
 from ha.crm.core.dc.dispatcher import Dispatcher
 from ha.crm.core.dc.fenced_peer import FencedPeer
 from ha.crm.core.dc.fencing import Fencing
@@ -104,6 +104,8 @@ class GraphActions:
                 self._fencing.on_request(request)
         elif request.task in ("do_shutdown", "shutdown"):
             self._allow_shutdown(request)
+        elif request.task == "clear_failcount" and LOWERS_TO in request.meta:
+            self._lift_check_ban(request)
         elif request.task == "clear_failcount":
             self._fail_counts.clear(request.resource.get("id", ""), request.node)
             self._history.clear_failure(request.node, request.resource.get("id", ""))
@@ -117,6 +119,13 @@ class GraphActions:
             self._transition.finish_action(request, True)
         else:
             self._refuse(request, f"unknown event {request.task!r}")
+
+    def _lift_check_ban(self, request: RequestAction) -> None:
+        """Lower one fail count. The scheduler runs again when attrd has written it, and then starts the resource."""
+        name, meta = request.resource["id"], request.meta
+        self._context.log("notice", f"lifting the ban of {name} on {request.node}: only its check has failed")
+        self._fail_counts.lower(name, request.node, meta[OF_OPERATION], int(meta[OF_INTERVAL]), int(meta[LOWERS_TO]))
+        self._transition.finish_action(request, True)
 
     def _answer_for_old_release(self, request: RequestAction, reason: str) -> None:
         """Record that a member lacks the agent for connections, so that the scheduler chooses another member."""

@@ -1,0 +1,146 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Stage 7b, an extension: lifts the bans that a resource's check has caused, once the resource has no node left.
+
+Problem. A check also fails while something that the service needs is down. It then fails on every node, and the bans
+would keep the service stopped after the outage.
+
+Rule. A *check ban* is a reached migration-threshold that the latest failure on that node has caused, if only the check
+failed in it and on-fail is the default. The bans stay while the resource has another node. Otherwise that one failure
+is taken off the fail count after a pause, and the next run places the resource as usual.
+
+* The pause doubles with the failures in a row, which lrmd counts. So it does not depend on the DC.
+* A retry that may disturb running resources has a longer limit for its pause. That is one on another node than that of
+  a resource which would have to follow, and one of a clone that runs elsewhere.
+* The failure stays in the history. It shows the reason, and lets a later DC repeat a lift that attrd has not received.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from ha.cib.language import scores
+from ha.cib.language.history import LAST_FAILURE, LOWERS_TO, OF_INTERVAL, OF_OPERATION, failed_checks
+from ha.cib.language.values import integer
+from ha.pe.core.configuration.operations import find_operation, operation_meta, reaction
+from ha.pe.core.configuration.resources import is_disabled
+from ha.pe.core.constraints.colocation import this_with_colocations
+from ha.pe.core.status.failcounts import (
+    clear_fail_count,
+    fail_count,
+    has_fail_counts,
+    history_entries,
+    threshold_reached,
+)
+from ha.pe.model.action import OnFail
+from ha.pe.model.cluster import Cluster, Node, Resource
+from ha.pe.model.node import available
+from ha.pe.model.operation_rules import TRIAL
+from ha.pe.model.parts import primitives
+from ha.pe.model.roles import Role
+
+FIRST_PAUSE_S = 5
+MAX_PAUSE_S = 30
+MAX_DISTURBING_PAUSE_S = 300
+
+
+class CheckBan(NamedTuple):
+    node: Node
+    operation: str
+    interval_ms: int
+    remaining: int
+    """The operation's fail count without the latest failure."""
+    in_a_row: int
+    failed_at_s: int
+
+
+class Retry(NamedTuple):
+    """The check ban of a resource that has no node, and the Unix time at which it is lifted."""
+
+    resource: Resource
+    ban: CheckBan
+    at_s: int
+
+
+def schedule_retries(cluster: Cluster) -> None:
+    """Lift the check bans that are due, and request a run for the others. Call it after the assignment."""
+    for resource, ban, at_s in planned_retries(cluster):
+        cluster.unsettled[resource.outermost.id] = None
+        if at_s > cluster.now:
+            cluster.recheck_at(at_s)
+            continue
+        action = clear_fail_count(resource, ban.node, "only its check failed, and no other node is left")
+        action.meta |= {OF_OPERATION: ban.operation, OF_INTERVAL: str(ban.interval_ms), LOWERS_TO: str(ban.remaining)}
+
+
+def planned_retries(cluster: Cluster) -> list[Retry]:
+    """Return the retries of a cluster whose resources have been assigned."""
+    nodes = [node for node in cluster.nodes if has_fail_counts(node) and available(node)]
+    if not nodes or cluster.stop_all:
+        return []
+    parts = primitives(cluster.resources)
+    homeless = {_history_name(part): part for part in parts if part.assigned is None and _is_wanted(part)}
+    return [retry for part in homeless.values() for retry in _retries_of(part, nodes)]
+
+
+def check_ban(resource: Resource, node: Node) -> CheckBan | None:
+    """Return the primitive's check ban on a node, or None if it is not banned there or has a ban that must stay."""
+    if TRIAL in resource.meta or threshold_reached(resource, node) is None:
+        return None
+    name = _history_name(resource)
+    entries = history_entries(resource, node, name)
+    failure = next((each for each in entries if each.get("id") == name + LAST_FAILURE), None)
+    if failure is None or not (in_a_row := failed_checks(failure)):
+        return None
+    task, interval_ms = failure.get("operation") or "", integer(failure.get("interval")) or 0
+    meta = operation_meta(resource, node, task, interval_ms, find_operation(resource, task, interval_ms))
+    if reaction(resource, task, interval_ms, meta.get("on-fail")) is not OnFail.RESTART:
+        return None
+    own = f"fail-count-{name}#{task}_{interval_ms}"
+    count = scores.parse_or(node.attributes.get(own))
+    remaining = count - 1 if 0 < count < scores.INFINITY else 0
+    others = (value for key, value in node.attributes.items() if key.startswith(f"fail-count-{name}#") and key != own)
+    if count <= 0 or remaining + sum(map(scores.parse_or, others)) >= resource.ban_after_failures:
+        return None
+    failed_at_s = fail_count(node, resource)[1]
+    is_ahead = failed_at_s > resource.cluster.now + MAX_PAUSE_S  # the clock was set back
+    return CheckBan(node, task, interval_ms, remaining, in_a_row, 0 if is_ahead else failed_at_s)
+
+
+def _retries_of(resource: Resource, nodes: list[Node]) -> Iterator[Retry]:
+    bans = [ban for node in nodes if (ban := check_ban(resource, node)) is not None]
+    if not bans:
+        return
+    round_at_s = max(ban.failed_at_s for ban in bans) + _pause_s(max(ban.in_a_row for ban in bans), MAX_PAUSE_S)
+    for ban in bans:
+        own_at_s = ban.failed_at_s + _pause_s(ban.in_a_row, MAX_DISTURBING_PAUSE_S)
+        yield Retry(resource, ban, max(round_at_s, own_at_s) if _may_disturb(resource, ban.node) else round_at_s)
+
+
+def _pause_s(in_a_row: int, limit_s: int) -> int:
+    return min(FIRST_PAUSE_S << min(in_a_row - 1, 10), limit_s)
+
+
+def _may_disturb(resource: Resource, node: Node) -> bool:
+    """Return True if a start on this node can move a running resource, or restart one that is ordered after a clone."""
+    if resource.top.is_clone and any(_is_serving(each) for each in primitives([resource.top])):
+        return True
+    for colocation in this_with_colocations(resource):
+        any_role = colocation.primary_role is not Role.PROMOTED
+        parts = (each for each in primitives([colocation.primary]) if any_role or each.next_role is Role.PROMOTED)
+        places = [each.assigned.node for each in parts if each.assigned is not None]
+        if colocation.score >= scores.INFINITY and places and node not in places:
+            return True
+    return False
+
+
+def _is_serving(instance: Resource) -> bool:
+    return instance.assigned is not None and bool(instance.active) and not (instance.failed or instance.start_pending)
+
+
+def _is_wanted(resource: Resource) -> bool:
+    return resource.managed and not resource.removed and not is_disabled(resource)
+
+
+def _history_name(resource: Resource) -> str:
+    return resource.id if resource.unique else resource.xml_id
