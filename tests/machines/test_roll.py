@@ -50,7 +50,7 @@ def assert_a_roll_excludes_others_until_it_is_killed(cluster):
     for command in ("ha cluster destroy --yes", "ha keys rotate"):
         assert f"`ha cluster roll` is running on n1 (pid {pid}," in cluster.run("n2", f"{command}; test $? = 75")
     cluster.run("n1", f"kill -KILL {pid}")
-    cluster.run("n2", "ha keys rotate")
+    cluster.run("n2", "ha cluster roll --abandon")  # which needs the lock too
 
 
 def test_two_nodes_reboot_after_a_failed_command_and_the_primary_comes_last():
