@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import contextlib
 import http.client
+import socket
 import threading
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -16,6 +17,7 @@ import pymysql
 TABLE = "CREATE TABLE numbers (number INTEGER PRIMARY KEY)"
 INSERT, SELECT = "INSERT INTO numbers VALUES (%s)", "SELECT number FROM numbers"
 HTTP_TIMEOUT_S = 2
+REDIS_PORT, REDIS_TIMEOUT_S = 6379, 2
 SLOW_PATH, SLOW_S = "/slow", 3600
 
 
@@ -62,6 +64,30 @@ class MariaDB:
     def _connect(self) -> pymysql.Connection:
         """With TLS, PyMySQL would load the machine's certificates each time, which takes 70 ms of processor time."""
         return pymysql.connect(**self.connection, autocommit=True, ssl_disabled=True)
+
+
+@dataclass(frozen=True)
+class Redis:
+    address: str
+    errors = (OSError,)
+
+    def write(self, number: int) -> None:
+        if (answer := self._ask(f"SADD numbers {number}")) != [":1"]:
+            raise OSError(answer)
+
+    def stored(self) -> set[int]:
+        return {int(word) for word in self._ask("SMEMBERS numbers") if word.isdigit()}
+
+    def await_answer(self, connected: threading.Event) -> None:
+        self._ask(f"BLPOP nothing {SLOW_S}", connected)
+
+    def _ask(self, command: str, connected: threading.Event | None = None) -> list[str]:
+        """Return the lines of the answer, without that to the closing QUIT."""
+        with socket.create_connection((self.address, REDIS_PORT), REDIS_TIMEOUT_S) as connection:
+            if connected:
+                connected.set()
+            connection.sendall(f"{command}\r\nQUIT\r\n".encode())
+            return connection.makefile().read().splitlines()[:-1]
 
 
 @dataclass(frozen=True)

@@ -4,11 +4,13 @@
 from __future__ import annotations
 
 import contextlib
+import subprocess
 from collections.abc import Iterator
 
 import pytest
 
 from ha.log_events import OperationFinished
+from tests.documents import REPOSITORY
 from tests.lab.hosts import now, wait_until
 from tests.lab.machines import images
 from tests.lab.writing_client import WritingClient, writing
@@ -26,6 +28,14 @@ WRITE_EVERY_S = 0.25
 ADD, CONNECT = "Add MariaDB to the cluster", "Connect the clients"
 SWITCH, RETURN = "Switch over to another node", "When a node returns"
 LOSSES, SETTINGS = "What can be lost, and what safety costs", "Settings"
+EARLIER_SETTINGS = """log_slave_updates=on
+gtid_strict_mode=on
+rpl_semi_sync_master_enabled=on
+rpl_semi_sync_slave_enabled=on
+init_rpl_role=SLAVE"""
+EARLIER_ACCOUNT = """SUPER, READ_ONLY ADMIN, REPLICATION SLAVE, REPLICATION SLAVE ADMIN, BINLOG MONITOR, PROCESS, RELOAD
+ON *.* TO replication@'%';
+REPLACE INTO mysql.gtid_slave_pos VALUES (0, 1, 1, 1); -- """
 KILL_SERVER = "kill -KILL $(cat /run/mysqld/mysqld.pid)"
 
 
@@ -272,3 +282,25 @@ def test_a_broken_replica_is_reported_and_copied_again() -> None:
         primary = await_healthy(cluster)
         query(cluster, primary, "SET GLOBAL rpl_semi_sync_master_timeout = 10000")
         await_problem(cluster, primary, "the server could lose writes")
+
+
+def test_the_example_of_release_0_3_works_and_moves_to_the_new_one_as_the_changelog_says() -> None:
+    show = ["git", "-C", REPOSITORY, "show", f"{images.RELEASES['0.3.0']}:docs/examples/mariadb.yaml"]
+    changes = {"read_only=on": f"read_only=on\n{EARLIER_SETTINGS}", "GRANT ": f"GRANT {EARLIER_ACCOUNT}"}
+    with in_use(images.with_product(recipe.servers())) as cluster:
+        recipe.reader(cluster, changes).follow(between("Prepare the servers", ADD))
+        cluster.run_on_all("install -d -o mysql /var/log/mysql")
+        cluster["n1"].write("/root/earlier.yaml", subprocess.check_output(show, text=True))
+        cluster.run("n1", "ha apply --merge earlier.yaml")
+        (primary,) = wait_until(lambda: holders(cluster, recipe.ADDRESS), 2 * TIMEOUT_S, every=1, what="a primary")
+        query(cluster, primary, f"{recipe.ACCOUNT}; INSERT INTO shop.numbers VALUES (-1)")
+        position = "SELECT @@gtid_current_pos"
+        wait_until(lambda: len({query(cluster, name, position) for name in cluster.nodes}) == 1, TIMEOUT_S, every=1)
+
+        cluster.run("n1", "ha resource stop mariadb")
+        recipe.reader(cluster).follow(between(ADD, CONNECT))
+        with losing_no_write(cluster):
+            _, successor, _ = roles(cluster)
+            assert query(cluster, successor, "SELECT MIN(number) FROM shop.numbers") == "-1"
+            cluster.run("n1", f"ha resource move mariadb {successor} && ha resource clear mariadb")
+        await_no_warning(cluster)

@@ -34,9 +34,11 @@ OUR_OPTIONS: Mapping[Option[Any], str] = {
     ClusterOptions.fencing_disarmed_until_s: "Pacemaker cannot suspend fencing: finish the maintenance before you move",
 }
 """Our extension options, each with advice for running Pacemaker without it. "" marks one whose loss is harmless."""
+_LINK_TO_AGENT = "a link to it in /usr/lib/ocf/resource.d/heartbeat on each node, while Heartbeat stays installed"
 _OUR_AGENTS = {
     "Address": "ocf:heartbeat:IPaddr2",
-    "PostgreSQL": "a link to it in /usr/lib/ocf/resource.d/heartbeat on each node, while Heartbeat stays installed",
+    "MariaDBReplication": _LINK_TO_AGENT,
+    "PostgreSQL": _LINK_TO_AGENT,
     "WebPage": "an agent of your own, or ocf:heartbeat:nginx or apache",
 }
 

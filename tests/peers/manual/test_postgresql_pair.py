@@ -57,11 +57,11 @@ class Database:
 
     def assert_writes_block(self, primaries: list[str], until: Callable[[], object]) -> None:
         """Check that no write is acknowledged, and that exactly these servers are primaries, until a condition."""
-        last = self.client.last()
+        count = len(self.client.acknowledged)
 
         def has_ended() -> object:
             assert self.replicated.takers() == primaries
-            assert self.client.last() == last
+            assert len(self.client.acknowledged) == count
             return until()
 
         wait_until(has_ended, TIMEOUT_S, every=0.2, what="the end of the observation")
@@ -119,13 +119,10 @@ def running_database(server: PostgreSQL, layer: str = "heartbeat") -> Iterator[D
         pytest.skip(reason)
     with running_pair(layer) as pair:
         replicated = Replicated(pair, server)
-        replicated.client.start()
-        try:
+        with replicated.with_client():
             yield Database(pair, replicated)
             replicated.at_rest()
             replicated.judge_writes()
-        finally:
-            replicated.client.end()
 
 
 @pytest.mark.parametrize("layer", LAYERS)

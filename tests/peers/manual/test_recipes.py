@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Follows the recipes for databases, web and file servers and corosync on hosts with systemd and from the package."""
+"""Follows the recipes for Galera, Redis, web and file servers and corosync on hosts with systemd."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import pytest
 from tests.lab.hosts import wait_until
 from tests.lab.machines import images, machine
 from tests.machines.cluster import TIMEOUT_S, Cluster, booted
-from tests.machines.services import DEVICE
+from tests.machines.recipes import await_no_warning, holders, in_use
 from tests.real.support.database_servers import SLOW_GALERA
 from tests.real.support.false_alarms import assert_no_false_alarm
 from tests.real.support.recipes import Reader, section
@@ -25,8 +25,6 @@ PACKAGES = (
 )  # fmt: skip
 DISABLE_ALL = "systemctl disable nginx mariadb redis-server apache2 vsftpd"
 FILES = {
-    "my.cnf": ">/etc/mysql/mariadb.conf.d/90-cluster.cnf",
-    "sql": ">accounts.sql",
     "galera.cnf": ">/etc/mysql/mariadb.conf.d/90-galera.cnf",
     "redis.conf": ">/etc/redis/redis.conf",
     "vsftpd.conf": ">>/etc/vsftpd.conf",
@@ -44,45 +42,33 @@ def needs_machines() -> None:
 
 @contextlib.contextmanager
 def with_servers(units: str, count: int = 3) -> Iterator[tuple[Cluster, Reader]]:
-    """Yield a cluster with a fence device. The units run and are enabled, as after their installation."""
+    """Yield a cluster that is in use, and check at the end that it has no warning. The units run, as when installed."""
     image = images.with_packages(images.debian("12"), *PACKAGES).extended("servers-disabled12", DISABLE_ALL)
-    with booted(images.with_product(image), count) as cluster:
+    with in_use(images.with_product(image), count) as cluster:
         cluster.run_on_all(f"systemctl enable --now {units}")
-        cluster.create("heartbeat")
-        cluster.start("heartbeat")
-        cluster.await_nodes(cluster.nodes)
-        with cluster.disturbing(*cluster.nodes):
-            parameters = " ".join(f"'{name}={value}'" for name, value in DEVICE.items())
-            cluster.run("n1", f"ha fencing add power fence_apc {parameters}")
-            replaced = SHARED_FOLDER | dict([SLOW_GALERA])
-            yield cluster, Reader(cluster.nodes, partial(cluster.run, timeout_s=3 * TIMEOUT_S), FILES, replaced)
-
-
-def holders(cluster: Cluster, address: str) -> list[str]:
-    return [name for name in cluster.nodes if cluster[name].run(f"ip -o address show to {address}").stdout]
+        replaced = SHARED_FOLDER | dict([SLOW_GALERA])
+        yield cluster, Reader(cluster.nodes, partial(cluster.run, timeout_s=3 * TIMEOUT_S), FILES, replaced)
+        assert_no_false_alarm(cluster["n1"])
+        await_no_warning(cluster)
 
 
 def await_output(cluster: Cluster, node: str, command: str, text: str) -> None:
     wait_until(lambda: text in cluster[node].run(command, check=False).stdout, TIMEOUT_S, every=2, what=text)
 
 
-@pytest.mark.parametrize("page", ["mariadb.md", "galera.md"])
-def test_a_write_on_n2_reaches_every_mariadb_server(page: str) -> None:
+def test_a_write_on_n2_reaches_every_galera_server() -> None:
     with with_servers("mariadb") as (cluster, reader):
-        reader.follow(section(page, "Prepare the servers"))
-        await_output(cluster, "n2", "mariadb -BNe 'SELECT @@read_only'", "0")
+        reader.follow(section("galera.md", "Prepare the servers"))
         cluster.settle()
         cluster.run("n2", "mariadb -e 'CREATE DATABASE shop'")
         for node in cluster.nodes:
             await_output(cluster, node, "mariadb -BNe 'SHOW DATABASES'", "shop")
-        assert_no_false_alarm(cluster["n1"])
 
 
 def test_redis_keeps_a_key_through_a_switchover() -> None:
     with with_servers("redis-server") as (cluster, reader):
         reader.follow(section("redis.md", "Prepare the servers"))
         assert holders(cluster, "192.0.2.102") == ["n2"]
-        assert_no_false_alarm(cluster["n1"])
 
 
 def test_the_web_and_file_servers_move_and_stay() -> None:
@@ -90,7 +76,6 @@ def test_the_web_and_file_servers_move_and_stay() -> None:
         cluster.run("n1", "mkdir -m 755 /lab/files")
         reader.follow(section("web-and-files.md", "Prepare the servers"))
         assert holders(cluster, "192.0.2.120") == holders(cluster, "192.0.2.130") == ["n2"]
-        assert_no_false_alarm(cluster["n1"])
 
 
 def test_two_nodes_form_a_cluster_on_corosync() -> None:

@@ -14,10 +14,13 @@ import contextlib
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
 from ha.ipc.links import WORKERS
 from tests.bench.lab_stack import Power
-from tests.real.support.database_client import PATIENCE_S, Client, kill
+from tests.lab.hosts import network_of
+from tests.lab.writing_client import writing
+from tests.real.support.database_client import PATIENCE_S, kill
 from tests.real.support.database_servers import SERVERS, Server
 from tests.real.support.lab_cluster import LabCluster, lab_running
 from tests.real.support.waiting import wait_for
@@ -38,7 +41,13 @@ class Replicated:
             host.write("/etc/resolv.conf", "")  # there is no DNS server
         server.set_up(self.lab)
         cluster.load(server.configured())
-        self.client = Client(self.lab, server.write)
+        self.lab.switch_ip("address replace 10.77.0.250/24 dev br0")
+
+    @contextlib.contextmanager
+    def with_client(self) -> Iterator[None]:
+        """Keep writing from the network that joins the hosts."""
+        with writing(partial(network_of, self.lab.switch.pid), self.server.service()) as self.client:
+            yield
 
     def takers(self) -> list[str]:
         """Return the servers that accept writes. Two are tolerated for one poll only, because one may be dying."""
@@ -59,12 +68,12 @@ class Replicated:
 
     def await_another(self, than: str) -> None:
         wait_for(lambda: self.takers() not in ([], [than]), f"another than {than} takes writes", PATIENCE_S)
-        self.client.await_rows()
+        self.client.await_writes()
 
     def at_rest(self) -> None:
         """Check that one server accepts writes, all running replicas have them, and the cluster is idle."""
-        self.client.await_rows()
-        self._await_copies(self.client.last())
+        self.client.await_writes()
+        self._await_copies(max(self.client.acknowledged.copy()))
         self.settle()
 
     def _await_copies(self, written: int) -> None:
@@ -83,7 +92,8 @@ class Replicated:
         With asynchronous replication, the last writes before a fault may be lost.
         """
         acknowledged = set(self.client.acknowledged)
-        self._await_copies(max(acknowledged))
+        self.client.await_writes()  # Writes overlap, so the highest number need not be the last in the log.
+        self._await_copies(max(self.client.acknowledged.copy()))
         for host in self.lab.on():
             lost = sorted(acknowledged - self.server.numbers(host))
             may_lose = 0 if self.server.waits_for_copies else MOST_LOST
@@ -134,18 +144,18 @@ class Faults:
         getattr(self, fault)(self.database.promoted())
         self.database.at_rest()
         self.database.judge_writes()
-        return self.database.client.longest_gap(began)
+        return self.database.client.longest_gap_s(began)
 
     def kill_workers(self, promoted: str) -> None:
         """Kill each cluster worker on the host. The database must not be affected."""
         for worker in WORKERS:
             kill(self.lab[promoted], f"ha-{worker} {promoted}")
-            self.database.client.await_rows()
+            self.database.client.await_writes()
         assert self.database.promoted() == promoted
 
     def kill_server(self, promoted: str) -> None:
         kill(self.lab[promoted], self.database.server.process)
-        self.database.client.await_rows()
+        self.database.client.await_writes()
         if self.database.promoted() != promoted:
             self.database.take_back(promoted, died=True)
 
@@ -156,6 +166,9 @@ class Faults:
         self.database.power_on(name)
 
     def power_off(self, promoted: str) -> None:
+        replica = next(host for host in self.lab if host.name != promoted)
+        self.database.server.leave_one_behind(self.lab[promoted], replica)
+        self.database.client.await_writes()
         self.lab[promoted].power_off()
         self.database.await_another(promoted)
         self.database.power_on(promoted, was_promoted=promoted)
@@ -165,7 +178,7 @@ class Faults:
         for host in self.lab:
             host.power_off()
         self.database.power_on(*self.lab.hosts)
-        self.database.client.await_rows()
+        self.database.client.await_writes()
         if not self.database.server.rejoins:
             for name in set(self.lab.hosts) - {self.database.promoted()}:
                 self.database.cluster.run(name, "crm_standby", "-v", "on")
@@ -210,7 +223,7 @@ class Faults:
         """Restart Heartbeat on each host in turn, the primary's host last."""
         for name in sorted(self.lab.hosts, key=lambda name: name == promoted):
             self.database.cluster.stack.stop(self.lab[name])
-            self.database.client.await_rows()
+            self.database.client.await_writes()
             self.database.cluster.stack.start(self.lab[name])
             self.database.cluster.stack.wait_ready([self.lab[name]], PATIENCE_S)
             if name == promoted:
@@ -222,12 +235,9 @@ class Faults:
 def replicated(server: Server) -> Iterator[Replicated]:
     with lab_running() as cluster:
         database = Replicated(cluster, server)
-        database.client.start()
-        try:
+        with database.with_client():
             database.at_rest()
             yield database
-        finally:
-            database.client.end()
 
 
 def main() -> None:

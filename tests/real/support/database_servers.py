@@ -12,6 +12,8 @@ from typing import Any, Protocol
 
 from tests.documents import REPOSITORY, blocks
 from tests.examples import configuration_of
+from tests.lab import client_protocols
+from tests.lab.writing_client import Service
 from tests.real.support.legacy_lab import why_no_lab
 
 PATIENCE_S = 180
@@ -64,8 +66,8 @@ class Server(Protocol):
     def boot(self, host: Any) -> None:
         """Do the extra work that a real node does at boot."""
 
-    def write(self, number: int) -> list[str]:
-        """Return the client's command, for tests.real.support.database_client."""
+    def service(self) -> Service:
+        """Return how the client writes."""
 
     def takes_writes(self, host: Any) -> bool: ...
 
@@ -81,6 +83,9 @@ class Server(Protocol):
         """Return a host that the resource can move to."""
         return next(str(host.name) for host in hosts if host is not promoted)
 
+    def leave_one_behind(self, primary: Any, replica: Any) -> None:
+        """Before the primary's power is cut, keep the last writes from a replica, if the agent can cope with that."""
+
     def before_return(self, host: Any) -> None:
         """Prepare a crashed primary's host, which is powered on again but does not run the cluster yet."""
 
@@ -92,26 +97,33 @@ class Server(Protocol):
 class MariaDB(Server):
     resource = "mariadb"
     configuration = "mariadb"
-    programs = ("mariadbd", "mariadb", "bc")
+    programs = ("mariadbd", "mariadb")
     process = "mariadbd"
     address = "10.77.0.101"
+    left_out = frozenset(("prefer",))
+    """The agent resets the scores at each monitor."""
     accounts = """CREATE USER client@'%' IDENTIFIED BY 'secret';
 GRANT SELECT, INSERT ON test.* TO client@'%';
 CREATE DATABASE test;
-CREATE TABLE test.numbers (number INT PRIMARY KEY, server INT);
+CREATE TABLE test.numbers (number INT PRIMARY KEY);
 """
 
     def prepare(self, host: Any) -> None:
-        host.run("install -d -o mysql /var/log/mysql")
         host.write(
             "/etc/mysql/mariadb.conf.d/90-cluster.cnf",
             shown("my.cnf", "mariadb.md").replace("server_id=1", f"server_id={host.number}"),
         )
         host.run("mariadbd --bootstrap --user=mysql", input=shown("sql", "mariadb.md") + self.accounts)
 
-    def write(self, number: int) -> list[str]:
-        order = f"INSERT INTO numbers VALUES ({number}, @@server_id); SELECT 'written'"
-        return [*f"mariadb -h {self.address} -uclient -psecret --connect-timeout=1 -BN test -e".split(), order]
+    def service(self) -> Service:
+        login = {"host": self.address, "user": "client", "password": "secret", "database": "test"}
+        return client_protocols.MariaDB({**login, "connect_timeout": 2, "read_timeout": 8})
+
+    def leave_one_behind(self, primary: Any, replica: Any) -> None:
+        """Also give that replica the higher score, so that its promotion has to fetch the writes."""
+        primary.run(f"ip rule add to {replica.address} ipproto tcp sport 3306 blackhole")
+        rule = f'<rsc_location id="behind" rsc="mariadb-clone" role="Promoted" node="{replica.name}" score="500"/>'
+        primary.run(f"cibadmin --modify --allow-create --scope constraints --xml-text '{rule}'")
 
     def takes_writes(self, host: Any) -> bool:
         return bool(host.run("mariadb -BNe 'SELECT @@read_only'", check=False).stdout.strip() == "0")
@@ -127,13 +139,15 @@ class Galera(MariaDB):
     configuration = "galera"
     programs = ("mariadbd", "mariadb", "rsync", "lsof")
     address = "10.77.0.103"
-    left_out = frozenset(("prefer",))
 
     def prepare(self, host: Any) -> None:
         host.run("install -d -o mysql /var/log/mysql")
         host.run("mariadbd --bootstrap --user=mysql", input="FLUSH PRIVILEGES;\n" + self.accounts)
         settings = shown("galera.cnf", "galera.md").replace("10.77.0.1", host.address)
         host.write("/etc/mysql/mariadb.conf.d/90-galera.cnf", settings.replace(*SLOW_GALERA))
+
+    def leave_one_behind(self, primary: Any, replica: Any) -> None:
+        """Galera has no replica."""
 
     def takes_writes(self, host: Any) -> bool:
         return bool(host.run(f"ip -o address show to {self.address}", check=False).stdout)
@@ -154,16 +168,17 @@ class Redis(Server):
     def prepare(self, host: Any) -> None:
         host.write("/etc/redis/redis.conf", shown("redis.conf", "redis.md"))
 
-    def write(self, number: int) -> list[str]:
-        order = f"redis.call('SET', '{number}', 1) return 'written'"
-        return ["redis-cli", "-h", self.address, "EVAL", order, "0"]
+    def service(self) -> Service:
+        return client_protocols.Redis(self.address)
 
     def takes_writes(self, host: Any) -> bool:
         told = host.run("redis-cli -s /run/redis/redis.sock ROLE", check=False)
         return bool(told.stdout.startswith("master"))
 
     def numbers(self, host: Any) -> set[int]:
-        return set(map(int, host.run("redis-cli -s /run/redis/redis.sock KEYS '*'", check=False).stdout.split()))
+        return set(
+            map(int, host.run("redis-cli -s /run/redis/redis.sock SMEMBERS numbers", check=False).stdout.split())
+        )
 
 
 class PostgreSQL(Server):
@@ -236,10 +251,10 @@ GRANT ALL ON numbers TO client;
         order = f"{self.binaries}/pg_basebackup -h {address} -U replicator -D {self.data} -X stream -c fast"
         host.run(f"runuser -u postgres -- {order}", timeout=PATIENCE_S)
 
-    def write(self, number: int) -> list[str]:
-        place = f"postgresql://client:secret@{self.address}/postgres"
-        order = f"INSERT INTO numbers VALUES ({number}) RETURNING 'written'"
-        return [f"{self.binaries}/psql", "-qAt", place, "-c", order]
+    def service(self) -> Service:
+        timeouts = "connect_timeout=2 keepalives_idle=2 keepalives_interval=1 tcp_user_timeout=5000"
+        login = f"host={self.address} user=client password=secret dbname=postgres sslmode=disable"
+        return client_protocols.PostgreSQL(f"{login} {timeouts}")
 
     def takes_writes(self, host: Any) -> bool:
         """Only a primary has a walwriter. Tolerate a process or a host that has just gone away."""

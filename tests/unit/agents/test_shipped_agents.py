@@ -23,7 +23,7 @@ from ha import system_calls
 from ha.root import shipped
 
 RESOURCES = shipped("resource.d")
-OCF_AGENTS = ("Address", "Dummy", "WebPage")
+OCF_AGENTS = ("Address", "Dummy", "MariaDBReplication", "WebPage")
 
 
 class Agent:

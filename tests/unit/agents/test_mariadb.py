@@ -1,0 +1,107 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Which MariaDB server may be promoted, and how the agent and its command treat bad input."""
+
+from __future__ import annotations
+
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from tests.unit.agents.test_shipped_agents import RESOURCES, Agent
+
+
+def call(*words: str) -> subprocess.CompletedProcess[str]:
+    line = ["sh", "-c", '. "$0" && "$@"', RESOURCES / "lib/mariadb-gtids.sh", *words]
+    done = subprocess.run(line, capture_output=True, text=True, check=False)
+    assert not done.stderr
+    return done
+
+
+def server(name: str, history: str, lost_from: str = "-") -> str:
+    """Describe a server whose position is the last GTID of its history."""
+    return f"{name}/{lost_from}/{history.split(',')[-1]}/{history}"
+
+
+@pytest.mark.parametrize(
+    ("history", "wanted", "is_held"),
+    [
+        ("0-1-10", "0-1-9", True),
+        ("0-1-9", "0-1-10", False),
+        ("0-1-5,0-2-20", "0-1-6", False),
+        ("0-1-5,0-2-20", "0-1-5,0-2-20", True),
+        ("0-1-5", "0-1-5,1-1-1", False),
+        ("0-11-5", "0-1-5", False),
+        ("0-1-9007199254740992", "0-1-9007199254740993", False),
+        ("-", "-,-", True),
+        ("-", "0-1-1", False),
+    ],
+)
+def test_a_history_holds_only_its_own_transactions(history: str, wanted: str, is_held: bool) -> None:
+    assert (call("holds", history, wanted).returncode == 0) == is_held
+
+
+STALE, NEW = "0-1-105", "0-1-100,0-2-102"
+"""n1 was lost with five unconfirmed transactions, and n2 has written two since."""
+CASES = {
+    "new installations": ([server("n1", "-"), server("n2", "-"), server("n3", "-")], "n2"),
+    "equal replicas": ([server("n3", "0-1-9"), server("n2", "0-1-9")], "n2"),
+    "the other replica is ahead": ([server("n2", "0-1-9"), server("n3", "0-1-10")], "n3"),
+    "the other replica is behind": ([server("n2", "0-1-9"), server("n3", "0-1-8")], "n2"),
+    "the former primary is ahead": ([server("n1", "0-1-12"), server("n2", "0-1-9"), server("n3", "0-1-10")], "n1"),
+    "two are missing": ([server("n2", "0-1-9")], ""),
+    "the other has lost its relay log": ([server("n2", "0-1-9"), server("n3", "0-1-8", "n1")], ""),
+    "this one has lost its relay log": ([server("n2", "0-1-9", "n1"), server("n3", "0-1-9")], ""),
+    "a cold start without the primary": ([server("n2", "0-1-9", "n1"), server("n3", "0-1-9", "n1")], ""),
+    "a cold start without a replica": ([server("n1", "0-1-12"), server("n2", "0-1-9", "n1")], "n1"),
+    "a stale primary is left out": ([server("n1", STALE), server("n2", NEW), server("n3", "0-1-100", "n2")], "n2"),
+    "a stale primary is no second copy": ([server("n1", STALE), server("n2", NEW)], ""),
+    "this one has a write of its own": (
+        [server("n1", "0-1-9"), server("n2", "0-1-8,0-2-9"), server("n3", "0-1-9")],
+        "",
+    ),
+}
+
+
+@pytest.mark.parametrize(("answers", "expected"), CASES.values(), ids=CASES)
+def test_n2_catches_up_only_from_a_server_with_every_confirmed_write(answers: list[str], expected: str) -> None:
+    done = call("complete_server", "n2", "3", *answers)
+    assert (done.stdout.strip(), done.returncode) == (expected, 0 if expected else 1)
+
+
+def test_a_stale_primary_is_not_promoted_for_its_higher_number() -> None:
+    answers = [server("n1", STALE), server("n2", NEW), server("n3", "0-1-100", "n2")]
+    assert call("complete_server", "n1", "3", *answers).returncode == 1
+
+
+@pytest.mark.parametrize(
+    ("parameters", "code", "reason"),
+    [
+        ({"node_list": "n1"}, 6, "at least two nodes"),
+        ({"replication_passwd": ""}, 6, "a password"),
+        ({"node_list": "n1 n2' n3"}, 6, "invalid node_list"),
+        ({"node_list": "n1 n2 n1"}, 6, "names n1 twice"),
+        ({"replication_user": "a b"}, 6, "replication_user"),
+        ({"replication_port": "1; DROP"}, 6, "invalid replication_port"),
+        ({"node_list": "n2 n3 n11"}, 2, "node_list lacks n1"),
+    ],
+)
+def test_invalid_parameters_are_named(tmp_path: Path, parameters: dict[str, str], code: int, reason: str) -> None:
+    valid = {"node_list": "n1 n2 n3", "replication_passwd": "secret"}
+    agent = Agent(tmp_path, "ocf/heartbeat", "MariaDBReplication", **valid | parameters)
+    assert agent("validate-all") == code
+    assert reason in agent.reason
+
+
+def test_a_probe_without_a_server_needs_no_program(tmp_path: Path) -> None:
+    agent = Agent(tmp_path, "ocf/heartbeat", "MariaDBReplication", pid=str(tmp_path / "pid"), client_binary="none")
+    assert agent("monitor") == 7
+
+
+@pytest.mark.parametrize(
+    ("words", "code"), [("", 2), ("cpy", 2), ("copy a b", 2), ("copy --force", 2), ("--help", 0), ("copy --help", 0)]
+)
+def test_the_command_only_prints_its_usage_for_other_words(words: str, code: int) -> None:
+    done = subprocess.run([RESOURCES / "lib/mariadb", *words.split()], capture_output=True, text=True, check=False)
+    assert done.returncode == code
+    assert (done.stderr or done.stdout).startswith("usage: ha-mariadb copy")
