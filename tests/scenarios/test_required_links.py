@@ -10,6 +10,7 @@ from ha.attrd.model import Interface
 from ha.cib.language.required_links import CARRIERS, LOSS_MS, RETURN_MS
 from ha.cib.msg import Write
 from ha.sim import stack
+from ha.sim.agents import Misbehaviour
 from ha.sim.cluster import Cluster
 from ha.sim.configuration import to_xml
 
@@ -66,6 +67,19 @@ def test_only_a_lasting_loss_on_some_nodes_moves_the_resource(monkeypatch, layer
         assert site.settle(duration_ms) == "n1"
     site.pull("n1", "n2")
     assert site.settle() == "n3"
+
+
+def test_the_ban_of_a_failed_check_holds_no_resource_on_a_pulled_cable(monkeypatch):
+    site = Site(monkeypatch, "heartbeat")
+    for node in ("n2", "n3"):
+        site.misbehave(Misbehaviour("fails", "proxy", "check", node))
+    proxy = "primitive proxy ocf:heartbeat:Dummy meta check-command=ready op start interval=0 timeout=1s"
+    tried_first = [f"location on-{node} web 1000: {node}" for node in ("n2", "n3")]
+    site.configure("n1", to_xml([proxy, "colocation with-web INFINITY: proxy web", *tried_first]))
+    assert site.settle() == "n1"
+    site.behave()
+    site.pull("n1")
+    assert site.settle() == site.places()["proxy"][0] != "n1"
 
 
 def test_the_reports_survive_restarts_and_end_with_the_key(monkeypatch):

@@ -105,9 +105,8 @@ def retry_problems(run: SchedulerRun) -> Iterator[Problem]:
     """Yield a warning for each resource that waits for the end of a pause."""
     for name, retry in run.retries.items():
         when = f"in {retry.within_s} s" if retry.within_s else "now"
-        text = (
-            f"{name} has no node left after its check failed; the cluster tries {', '.join(retry.nodes)} again {when}"
-        )
+        nodes = ", ".join(retry.nodes)
+        text = f"{name} has no usable node left after its check failed; the cluster tries {nodes} again {when}"
         remedy = f"repair what the check tests; to try at once: ha resource cleanup {name}"
         yield warning("check-retry", [name], text, remedy, among=retry.nodes)
 

@@ -8,6 +8,7 @@ Rule. A *check ban* is a reached migration-threshold that the latest failure on 
 failed in it and on-fail is the default. The bans stay while the resource has another node. Otherwise that one failure
 is taken off the fail count after a pause, and the next run places the resource as usual.
 
+* A node on which a required link is down counts as no node, also for what would have to move along.
 * The pause doubles with the failures in a row, which lrmd counts. So it does not depend on the DC.
 * A retry that may disturb running resources has a longer limit for its pause. That is one on another node than that of
   a resource which would have to follow, and one of a clone that runs elsewhere.
@@ -25,6 +26,7 @@ from ha.cib.language.values import integer
 from ha.pe.core.configuration.operations import find_operation, operation_meta, reaction
 from ha.pe.core.configuration.resources import is_disabled
 from ha.pe.core.constraints.colocation import this_with_colocations
+from ha.pe.core.placement.required_links import colocated_with, stranded
 from ha.pe.core.status.failcounts import (
     clear_fail_count,
     fail_count,
@@ -78,8 +80,10 @@ def planned_retries(cluster: Cluster) -> list[Retry]:
     nodes = [node for node in cluster.nodes if has_fail_counts(node) and available(node)]
     if not nodes or cluster.stop_all:
         return []
-    parts = primitives(cluster.resources)
-    homeless = {_history_name(part): part for part in parts if part.assigned is None and _is_wanted(part)}
+    without_link = {part.xml_id for part, _, _ in stranded(cluster)}
+    must_move = colocated_with(cluster, without_link) if without_link else set()
+    parts = (part for part in primitives(cluster.resources) if part.assigned is None or part.xml_id in must_move)
+    homeless = {_history_name(part): part for part in parts if _is_wanted(part)}
     return [retry for part in homeless.values() for retry in _retries_of(part, nodes)]
 
 

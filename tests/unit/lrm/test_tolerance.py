@@ -4,7 +4,8 @@
 import pytest
 
 from ha.lrm.model.execution import AgentResult
-from ha.lrm.msg import Account, GetAccount
+from ha.lrm.model.tolerance import limit_of
+from ha.lrm.msg import Account, GetAccount, Resource
 from tests.unit.lrm.world import Behaviour, World, order, told
 
 INTERVAL_MS = 10_000
@@ -109,3 +110,16 @@ def test_without_a_valid_value_the_first_timeout_is_a_failure(meta):
 def test_no_other_operation_is_tolerated(operation, interval_ms):
     world = Monitored().run(order("web", operation, "other", interval_ms=interval_ms, meta=TWO), TIMEOUT)
     assert told(world)[1:] == [f"web {operation} 1 timeout"]
+
+
+def test_a_fence_device_tolerates_timeouts():
+    world = World()
+    world.stonithd_connects()
+    world.crmd_says(order("switch", "monitor", interval_ms=INTERVAL_MS, agent_class="stonith", meta=TWO))
+    world.advance(120_000)  # stonithd never answers
+    assert told(world) == ["switch monitor 0 done", "switch monitor 1 timeout"]
+
+
+def test_the_connection_to_a_remote_node_tolerates_none():
+    connection = Resource("far", "ocf", "remote", "pacemaker")
+    assert limit_of(order("far", "monitor", interval_ms=INTERVAL_MS, meta=TWO, resource=connection)) == 0

@@ -23,6 +23,7 @@ from ha.pe.model.action import OPTIONAL, RUNNABLE
 from ha.pe.model.cluster import Cluster, Node, Resource
 from ha.pe.model.links import lacks_a_carrier, links_of
 from ha.pe.model.node import available
+from ha.pe.model.parts import primitives
 from ha.pe.model.roles import Role
 
 
@@ -90,7 +91,7 @@ def link_bans(trial: Callable[[list[Ban]], Cluster]) -> list[Ban]:
         harmed |= {name for name, each in current.items() if each.must_gain and not gained[name, "carrier"]}
         if not harmed:
             return bans
-        for name in harmed & set(current) or _colocated_with(unbanned, harmed) & set(current) or set(current):
+        for name in harmed & set(current) or colocated_with(unbanned, harmed) & set(current) or set(current):
             del attempts[name][0]
 
 
@@ -108,17 +109,10 @@ def _achieved(cluster: Cluster) -> Counter[tuple[str, str]]:
 
 def _placed(cluster: Cluster) -> Iterator[tuple[Resource, Node]]:
     """Yield each primitive that will run, with its node. One whose start or promotion is blocked is left out."""
-    for part in _primitives(cluster.resources):
+    for part in primitives(cluster.resources):
         actions = (action for task in ("start", "promote") for action in part.actions_by_task.get(task, ()))
         if part.assigned is not None and all(action.flags & (OPTIONAL | RUNNABLE) for action in actions):
             yield part, part.assigned.node
-
-
-def _primitives(resources: list[Resource]) -> Iterator[Resource]:
-    for resource in resources:
-        if resource.is_primitive:
-            yield resource
-        yield from _primitives(resource.children)
 
 
 def _serves(part: Resource) -> bool:
@@ -134,7 +128,7 @@ def _is_bad(link: Link | None, *, is_home: bool) -> bool:
 def _attempts(cluster: Cluster) -> dict[str, list[_Attempt]]:
     """Return the attempts for each primitive that requires a link, in the order in which to try them."""
     homes: dict[str, set[Node]] = {}
-    for part in _primitives(cluster.resources):
+    for part in primitives(cluster.resources):
         homes.setdefault(part.xml_id, set()).update(node for node in part.active if needs_link_now(part, node))
     parts: dict[str, Resource] = {}
     chosen: dict[str, set[Node]] = {}
@@ -190,20 +184,20 @@ def _subjects(part: Resource) -> list[tuple[str, Role]]:
             if each.primary_role is Role.PROMOTED and each.node_attribute == "#uname":
                 subjects.append((each.primary.top.id, Role.PROMOTED))
             if each.primary_role is Role.PROMOTED or not each.primary.has_instances:
-                waiting += _primitives([each.primary])
+                waiting += primitives([each.primary])
     return subjects
 
 
-def _colocated_with(cluster: Cluster, names: set[str]) -> set[str]:
+def colocated_with(cluster: Cluster, names: set[str]) -> set[str]:
     """Return the primitives that groups and colocations connect to these, directly or indirectly."""
     neighbours: dict[Resource, list[Resource]] = {}
     for each in cluster.colocations:
         neighbours.setdefault(each.primary.outermost, []).append(each.dependent.outermost)
         neighbours.setdefault(each.dependent.outermost, []).append(each.primary.outermost)
-    found = {part.outermost for part in _primitives(cluster.resources) if part.xml_id in names}
+    found = {part.outermost for part in primitives(cluster.resources) if part.xml_id in names}
     waiting = list(found)
     while waiting:
         more = set(neighbours.get(waiting.pop(), ())) - found
         found |= more
         waiting += more
-    return {part.xml_id for part in _primitives(list(found))}
+    return {part.xml_id for part in primitives(list(found))}
