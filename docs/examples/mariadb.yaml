@@ -12,7 +12,7 @@ resources:
       promote: {timeout: 300s}
       demote: {timeout: 30s}
       monitor:
-        - {role: Promoted, interval: 3s, timeout: 30s}
+        - {role: Promoted, interval: 3s, timeout: 60s}
         - {role: Unpromoted, interval: 5s, timeout: 60s}
   mariadb-address:
     agent: IPaddr2
