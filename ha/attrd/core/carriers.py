@@ -89,9 +89,10 @@ class Carriers:
     def _update(self) -> None:
         before, ends = self._links, self._settles_at
         self._links, self._settles_at = {}, {}
-        for target in self._wanted.split()[:MAX_TARGETS] if self._interfaces is not None else ():
-            found = _present_link(target, self._interfaces or (), before.get(target))
-            self._links[target] = self._delayed(target, found, before.get(target), ends.get(target))
+        if self._interfaces is not None:
+            for target in self._wanted.split()[:MAX_TARGETS]:
+                found = _present_link(target, self._interfaces, before.get(target))
+                self._links[target] = self._delayed(target, found, before.get(target), ends.get(target))
         changed = {link: target for target, link in self._links.items() if link != before.get(target)}
         for link, target in changed.items():
             if target in before or link.state.is_down:

@@ -91,7 +91,8 @@ def link_bans(trial: Callable[[list[Ban]], Cluster]) -> list[Ban]:
         harmed |= {name for name, each in current.items() if each.must_gain and not gained[name, "carrier"]}
         if not harmed:
             return bans
-        for name in harmed & set(current) or colocated_with(unbanned, harmed) & set(current) or set(current):
+        tried = set(current)
+        for name in (harmed & tried) or (colocated_with(unbanned, harmed) & tried) or tried:
             del attempts[name][0]
 
 
