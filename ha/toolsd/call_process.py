@@ -103,7 +103,7 @@ def _serve_calls(connection: socket.socket, channel: socket.socket, own: Process
         if _holdings() != holdings or _peak_kib() > largest_kib:
             return
         _await_close(connection)
-        setproctitle(f"ha-spare {node}: idle")
+        setproctitle(f"ha-spare-tool {node}: idle")
         connection = _next_call(channel)
         peer = peer_of(connection)
         profile = caller.profile_of(peer)

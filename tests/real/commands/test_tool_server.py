@@ -206,7 +206,7 @@ def spares(node: dict[str, str]) -> set[int]:
     assert call(node, "crm_node", "-n").stdout == "n1\n"
     own = f"\nPPid:\t{toolsd(node)}\n"
     found = set()
-    for pid in processes("ha-spare n1: idle"):
+    for pid in processes("ha-spare-tool n1: idle"):
         with contextlib.suppress(OSError):  # it has ended meanwhile
             if own in Path(f"/proc/{pid}/status").read_text():
                 found.add(pid)
@@ -236,7 +236,7 @@ def test_a_spare_holds_nothing_of_its_last_caller(node: dict[str, str], tmp_path
     """A working directory or a stream on a file system would make its unmount fail."""
     with (tmp_path / "output").open("w") as output:
         subprocess.run([BIN / "cibadmin", "-Q"], env=node, cwd=tmp_path, stdout=output, check=True, timeout=60)
-    for pid in processes("ha-spare n1: idle") + processes("toolsd: cibadmin -Q"):
+    for pid in processes("ha-spare-tool n1: idle") + processes("toolsd: cibadmin -Q"):
         with contextlib.suppress(OSError):  # it has ended meanwhile, or is another user's
             held = [os.readlink(link) for link in (f"/proc/{pid}/cwd", *Path(f"/proc/{pid}/fd").iterdir())]
             assert not [path for path in held if path.startswith(str(tmp_path))]
@@ -267,7 +267,7 @@ def test_the_agents_tools_keep_no_state_between_calls(node: dict[str, str], tmp_
 def test_the_spares_end_with_toolsd(node: dict[str, str]) -> None:
     idle = wait_for(lambda: spares(node), "a process stays")
     os.kill(toolsd(node), signal.SIGKILL)
-    wait_for(lambda: idle.isdisjoint(processes("ha-spare n1: idle")), "they have ended", MAX_IDLE_S / 2)
+    wait_for(lambda: idle.isdisjoint(processes("ha-spare-tool n1: idle")), "they have ended", MAX_IDLE_S / 2)
 
 
 def test_tools_work_without_toolsd(node: dict[str, str]) -> None:
