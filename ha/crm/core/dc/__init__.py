@@ -13,6 +13,7 @@ The CIB
 
 Nodes
     joins               which members have sent their history
+    returning_primaries postpones the join of a fenced primary until its successor is promoted
     fencing             fencing requests
     recovery            what happens to a node that is not in the view; `departures` carries that out
     proof               what one of two nodes needs that ran last and has started alone

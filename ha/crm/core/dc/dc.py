@@ -38,6 +38,7 @@ from ha.crm.core.dc.remote_history import RemoteRecorder
 from ha.crm.core.dc.remote_nodes import RemoteNodes
 from ha.crm.core.dc.restarts import Restarts
 from ha.crm.core.dc.results import Results
+from ha.crm.core.dc.returning_primaries import ReturningPrimaries
 from ha.crm.core.dc.routes import Routes
 from ha.crm.core.dc.scheduler import Scheduler
 from ha.crm.core.dc.shared_parts import SharedParts
@@ -122,6 +123,7 @@ class Dc:
         self.recovery = Recovery(m.local, shared, m.losses, m.lease, self.departures)
         self.absent_peer = AbsentPeer(m.local, shared, m.losses, m.confirmations, self.fencing)
         self.fenced_peer = FencedPeer(m.local, shared, m.confirmations, self.departures)
+        self.returning = ReturningPrimaries(m.local, shared)
         self.proof = Proof(m.local, shared, m.confirmations)
         self.peer_reports = PeerReports(m.local, m.confirmations, self.fencing)
         self.guard = guard = StartGuard(m.local, shared, m.sbd, m.standby_writes, self.recovery)
@@ -152,7 +154,7 @@ class Dc:
         for part in (
             self.scheduler, self.dispatcher, self.aborts, self.joins, self.fail_counts, self.fencing, self.recovery,
             self.courier, self.alerts, self.alert_reviews, self.status, self.cib, self.fenced_peer, self.audit,
-            self.progress, self.proof, self.peer_reports,
+            self.progress, self.proof, self.peer_reports, self.returning,
         ):  # fmt: skip
             part.close()
 
@@ -161,6 +163,8 @@ class Dc:
         if self.cib.is_ready:
             self.proof.review()
             self.fenced_peer.review()
+            if self.returning.review():
+                self._take_in_postponed()
             self.remote_nodes.review()
             self.absent_peer.review()
             self.peer_reports.review()
@@ -344,11 +348,17 @@ class Dc:
         for node in self.results.held_nodes():
             self.results.process_early_reports(node)
 
+    def _take_in_postponed(self) -> None:
+        self._take_in_deferred()
+        if self._member.context.now >= self.joins.deadline:
+            self._show_slow_members_as_joining()
+
     def _show_slow_members_as_joining(self) -> None:
         """Mark the members that have not joined in time. One that was a member before keeps its state and resources."""
         for node in self._member.membership.members:
             record = self.status.copy.nodes.get(node)
-            if not self.joins.is_confirmed(node) and (record is None or not record.joined):
+            is_late = not self.joins.is_confirmed(node) and node not in self.joins.postponed
+            if is_late and (record is None or not record.joined):
                 self.nodes.set_joining(node)
 
     def on_fenced(self, node: str) -> None:
@@ -362,6 +372,7 @@ class Dc:
 
     def _mark_fenced(self, node: str) -> None:
         self.recovery.end_grace(node)
+        self.returning.on_fenced(node)
         if node != self.fenced_peer.node:
             self.departures.on_fenced(node)
         self.remote_nodes.request_review()

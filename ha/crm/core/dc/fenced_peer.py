@@ -16,7 +16,6 @@ from __future__ import annotations
 
 from ha.crm.core.dc.departures import Departures
 from ha.crm.core.dc.shared_parts import SharedParts
-from ha.crm.core.dc.triggers import Demand, Run
 from ha.crm.core.member.confirmations import Confirmations
 from ha.crm.core.member.local_state import LocalState
 from ha.machine import Instant
@@ -79,8 +78,7 @@ class FencedPeer:
             self.close()  # it has rejoined
             return
         triggers = self._triggers
-        is_scheduling = triggers.demand is Demand.DUE or triggers.run is not Run.NONE or self._transition.id is not None
-        may_be_fenced = is_scheduling if self._has_quorum else self._deadline is not None
+        may_be_fenced = triggers.is_scheduling if self._has_quorum else self._deadline is not None
         if not may_be_fenced:
             triggers.request_run(f"{self.node} was fenced")
             self._mark_down()

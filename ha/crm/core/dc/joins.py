@@ -57,7 +57,9 @@ class Joins:
         self.deadline: Instant = 0
         """When scheduling stops waiting for members."""
         self._deferred: dict[str, JoinConfirm] = {}
-        """Confirmations that arrived before the CIB was loaded."""
+        """Confirmations that arrived before the CIB was loaded, and those of postponed nodes."""
+        self.postponed: set[str] = set()
+        """The nodes whose confirmation is kept back if they have just booted (`returning_primaries`)."""
         self._acked_at: Instant = 0
 
     def is_confirmed(self, node: str) -> bool:
@@ -73,8 +75,13 @@ class Joins:
     def is_complete(self) -> bool:
         """Return True if every member with a live crmd has joined, or the deadline has passed."""
         if self._context.now >= self.deadline:
-            return not self._deferred
-        return all(self.is_confirmed(node) or self._membership.is_absent(node) for node in self._membership.members)
+            return self._deferred.keys() <= self.postponed
+        awaited = (node for node in self._membership.members if node not in self.postponed)
+        return all(self.is_confirmed(node) or self._membership.is_absent(node) for node in awaited)
+
+    def waiting_postponed(self) -> list[str]:
+        """Return the postponed nodes that have sent their confirmation."""
+        return sorted(self.postponed & self._deferred.keys())
 
     def on_elected(self) -> None:
         self.joiners = {node: each for node, each in self.joiners.items() if node in self._membership.members}
@@ -115,13 +122,15 @@ class Joins:
         return False
 
     def on_confirmation(self, node: str, message: JoinConfirm, *, is_cib_loaded: bool) -> bool:
-        """Return True if the member has now joined. Before the CIB is loaded, keep the message for `take_deferred`."""
+        """Return True if the member has now joined. If it is too early, keep the message for `take_deferred`."""
         joiner = self.joiners.get(node)
         if not self._role.is_dc or (message.view, message.term) != (self._membership.view_id, self._role.term):
             return False
         if joiner is None or joiner.incarnation != message.incarnation or joiner.phase is JoinPhase.CONFIRMED:
             return False
-        if not is_cib_loaded:
+        if message.results or message.running or message.remotes or message.leaving:
+            self.postponed.discard(node)
+        if not is_cib_loaded or node in self.postponed:
             self._deferred[node] = message
             return False
         self._deferred.pop(node, None)

@@ -106,6 +106,11 @@ class Triggers:
         self._has_only_cib_changes, self._outdated_since = False, None
 
     @property
+    def is_scheduling(self) -> bool:
+        """True while a run is due or pending, or a transition has not ended."""
+        return self.demand is Demand.DUE or self.run is not Run.NONE or self._transition.id is not None
+
+    @property
     def _is_stream(self) -> bool:
         return self._consecutive_changes > PROMPT_CHANGES
 

@@ -57,7 +57,9 @@ class Waits:
         for node, deadline in sorted(self._recovery.deadlines.items()):
             yield f"the takeover grace of {node} ends in {_seconds(deadline - now)}"
         for node in self._membership.members:
-            if now >= self._joins.deadline and not self._joins.is_confirmed(node):
+            if node in self._joins.waiting_postponed():
+                yield f"{node} had a promoted instance when it was fenced, and joins after the recovery"
+            elif now >= self._joins.deadline and not self._joins.is_confirmed(node):
                 yield f"{node} is a member but has not joined the DC: run `ha status` there"
 
     def _for_fencing(self) -> Iterator[str]:
