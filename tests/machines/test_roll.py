@@ -65,7 +65,8 @@ def test_two_nodes_reboot_after_a_failed_command_and_the_primary_comes_last():
             assert [each.boots for each in cluster.machines] == [1, 1]
             assert [each["state"] for each in cluster.status("n1")["nodes"]] == ["standby", "online"]
 
-            assert "n2 continues the roll" in cluster.run("n1", f"rm /root/broken && {ROLL}", ROLL_TIMEOUT_S)
+            output = cluster.run("n1", f"rm /root/broken && {ROLL}", ROLL_TIMEOUT_S)
+            assert "Not begun yet: n2." in output and "This machine reboots now, and n2 continues the roll" in output
             for machine in cluster.machines:
                 machine.await_boot(after=1)
             wait_until(lambda: has_finished(cluster, "n1"), TIMEOUT_S, every=1, what="the end of the roll")

@@ -24,6 +24,13 @@ class Job(msgspec.Struct, frozen=True):
     """For each step."""
     assume_promotion: bool = False
     """Go on even if it is not known whether another instance can be promoted."""
+    this_node_last: bool = False
+    """The node on which the command is typed comes last, even if others have promoted instances."""
+
+    @property
+    def keeps_coordinator(self) -> bool:
+        """True if no successor goes on with other nodes. A roll in place moves no promotion, so it never needs one."""
+        return self.this_node_last or self.in_place
 
     @property
     def digest(self) -> str:

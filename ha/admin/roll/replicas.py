@@ -7,6 +7,9 @@ Rule. After a node's return, each promotable resource must have as many usable i
 usable if it is promoted, or has a positive promotion score and no ban on that role, such as DRBD's handler sets. The
 score must reach half of its former value, because DRBD's agent sets a small one during a resync, and other agents
 subtract the lag. Nodes are not compared: a database may have chosen another synchronous replica in the meantime.
+
+A roll may also begin during a resync, when there is no former value to compare with. A database's replica has its data
+to itself, but a target of DRBD's resync fails without its peer. So DRBD's only current copy must not leave.
 """
 
 from __future__ import annotations
@@ -15,13 +18,18 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from ha.cib.language.node_names import node_key
-from ha.cib.language.scores import INFINITY, MINUS_INFINITY
+from ha.cib.language.scores import INFINITY, MINUS_INFINITY, parse_or
+from ha.pe.core.configuration.operations import parameters
 from ha.pe.core.constraints.section import read_constraints
 from ha.pe.core.instances.promotion import promotion_score
 from ha.pe.core.reading import read
 from ha.pe.model.cluster import Cluster, Node, Resource
 from ha.pe.model.roles import Role
 from ha.pe.view import disabled, is_there, primitives
+
+DRBD = ("drbd", "ocf", "linbit")
+DRBD_SCORES = "5 10 1000 10000"
+"""The default of that agent's adjust_master_score. The first two are for a node whose own disk is not up to date."""
 
 
 class Instance(NamedTuple):
@@ -33,6 +41,8 @@ class Instance(NamedTuple):
     is_promoted: bool
     score: int
     """INFINITY if it is promoted, and 0 if it cannot be promoted."""
+    is_stale: bool = False
+    """It is DRBD without current data of its own. It may be promoted all the same, and then reads from a peer."""
 
 
 def promotable_instances(cluster: Cluster) -> list[Instance]:
@@ -48,7 +58,8 @@ def promotable_instances(cluster: Cluster) -> list[Instance]:
             is_promoted = any(each.orig_role is Role.PROMOTED for each in parts)
             for node in filter(is_there, dict.fromkeys(node for each in parts for node in each.active)):
                 score = INFINITY if is_promoted else _replica_score(clone, instance, node)
-                found.append(Instance(instance.xml_id, _host(node), is_promoted, score))
+                is_stale = any(_is_stale(each, node) for each in parts if each.agent == DRBD)
+                found.append(Instance(instance.xml_id, _host(node), is_promoted, score, is_stale))
     return found
 
 
@@ -59,6 +70,11 @@ def _replica_score(clone: Resource, instance: Resource, node: Node) -> int:
     )
     is_banned = any(place.score <= MINUS_INFINITY and _host(place.node) == _host(node) for place in places)
     return 0 if is_banned or instance.failed else max(0, promotion_score(instance, node)[0])
+
+
+def _is_stale(drbd: Resource, node: Node) -> bool:
+    levels = (parameters(drbd, None).get("adjust_master_score", "").split() or DRBD_SCORES.split())[:2]
+    return promotion_score(drbd, node)[0] <= max(map(parse_or, levels))
 
 
 def _host(node: Node) -> str:
@@ -86,6 +102,13 @@ def lagging(before: Mapping[str, Sequence[int]], instances: Sequence[Instance]) 
         if any(2 * score < former for score, former in zip(now, scores, strict=False)):
             found.append(resource)
     return found
+
+
+def only_current_copies(instances: Sequence[Instance], node: str) -> list[str]:
+    """Return the resources that have stale instances, and current data only on this node."""
+    resources = dict.fromkeys(each.resource for each in instances if each.is_stale)
+    current = [each for each in instances if not each.is_stale]
+    return [name for name in resources if {each.node for each in current if each.resource == name} == {node}]
 
 
 def last_replica_warnings(instances: Sequence[Instance], node: str) -> Iterator[str]:

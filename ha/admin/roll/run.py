@@ -73,18 +73,30 @@ class Roll:
         promoted = tuple(each for each in instances if each.is_promoted)
         best = pending(record, nodes, own, {each.node for each in promoted}, absences)
         try:
-            order, successor = self._with_successor(job, record, best)
+            order, successor, why_last = self._feasible(job, record, best)
         except ClientError as error:
             raise _unchanged(error) from error
+        if successor and not successor.later and best[-1] != own:
+            job = replace(job, this_node_last=True)  # as announced, whatever the nodes can do at its turn
+        if why_last:
+            remedy = f"To take the promoted instances last, run the command on {best[-1]}"
+            warnings.append(f"{own} comes last, because {why_last}. {remedy}")
         if not job.in_place:
-            if order != best:
-                warnings.append(
-                    f"{own} comes last, because no other node is known to run a release that can continue this roll. "
-                    f"To take the promoted instances last, run the command on {best[-1]}"
-                )
             warnings += double_switchovers(order, absences)
             warnings += (text for node in order for text in last_replica_warnings(instances, node))
         return RollPlan(job, record, tuple(order), successor, tuple(warnings), promoted)
+
+    def _feasible(self, job: Job, record: Record, best: Sequence[str]) -> tuple[Sequence[str], Successor | None, str]:
+        """Return the result of `_with_successor`, and the reason if this node has to come last against the job."""
+        try:
+            order, successor = self._with_successor(job, record, best)
+            reason = "no other node is known to run a release that can continue this roll"
+        except ClientError as error:
+            if job.keeps_coordinator or best[-1] == self._hosts.own:
+                raise
+            order, successor = self._with_successor(replace(job, this_node_last=True), record, best)
+            reason = str(error).partition("\n")[0]
+        return order, successor, "" if order == best or job.keeps_coordinator else reason
 
     def _with_successor(self, job: Job, record: Record, order: Sequence[str]) -> tuple[Sequence[str], Successor | None]:
         """Return the order, with this node last if no other could go on after it, and the node that rolls this one."""
@@ -95,7 +107,7 @@ class Roll:
         others = [name for name in self._cluster.nodes() if name != own and name not in later] + [*reversed(later)]
         if job.reboot and not others:
             raise ClientError(Exit.UNSAFE, f"{own} is the only node, so no other can wait for its reboot")
-        if later and (able := self._cluster.able_to_go_on(others)):
+        if later and not job.keeps_coordinator and (able := self._cluster.able_to_go_on(others)):
             return order, Successor(self._handover.choose(able, later), later)
         if not begun or begun.node != own:
             order = [*(name for name in order if name != own), own]
@@ -129,10 +141,23 @@ class Roll:
                 continue
             text = f"{successor.node} takes over, and continues even if this command ends"
             report(Event(node, text, successor=successor.node))
-            if not self._handover.hand_over(successor.node, job, self._lock, report, successor.later):
-                return False
+            try:
+                if not self._handover.hand_over(successor.node, job, self._lock, report, successor.later):
+                    return False
+            except ClientError as error:
+                if self._is_untouched(record):  # if this node is a successor itself, nobody reads its output
+                    raise steps.recorded(f"before {listed(left)}", error) from error
+                raise
             record = replace(record, done=(*record.done, node, *successor.later), current=None)
         return True
+
+    def _is_untouched(self, record: Record) -> bool:
+        """Return True if the successor has recorded nothing since `record`: neither a step nor a failure."""
+        try:
+            now = self._cluster.load()
+        except ClientError:  # the successor has come as far as stopping or reloading this node
+            return False
+        return now is not None and (now.done, now.current, now.failure) == (record.done, None, "")
 
     def _next(self, job: Job, record: Record, left: Sequence[str]) -> tuple[str, Successor | None]:
         """Return the node whose turn it is now, and its successor if it is this node."""

@@ -15,7 +15,7 @@ from ha.admin.roll.cluster import LiveCluster
 from ha.admin.roll.hosts import Hosts
 from ha.admin.roll.job import Job
 from ha.admin.roll.problems import new_problems, with_problems
-from ha.admin.roll.replicas import lagging, last_replica_warnings, usable_scores
+from ha.admin.roll.replicas import lagging, last_replica_warnings, only_current_copies, usable_scores
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.problems import Problem
@@ -123,6 +123,7 @@ class Steps:
             raise ClientError(Exit.UNSAFE, f"not online: {listed(absent)}; no second node may leave")
         if self._job.in_place:
             return
+        self._await_second_copy(node)
         absences = cluster.rehearse([node])
         if objection := objection_to(absences, self._job):
             raise objection
@@ -140,6 +141,15 @@ class Steps:
                 cluster.end_standby(node)
                 self._report(Event(node, "ending the standby, so that the services can return"))
             raise ClientError(Exit.ERROR, f"the other nodes have not taken over: {'; '.join(failures)}")
+
+    def _await_second_copy(self, node: str) -> None:
+        def why_not(_left_s: float = 0) -> str:
+            names = only_current_copies(self._cluster.instances(), node)
+            return f"{node} has the only current copy of {listed(names)}" if names else ""
+
+        if reason := why_not():
+            self._report(Event(node, f"waiting for the end of the resync, because {reason}"))
+            self._await(why_not)
 
     def _restart(self, progress: NodeProgress) -> None:
         node, hosts = progress.node, self._hosts

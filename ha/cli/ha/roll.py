@@ -40,6 +40,7 @@ from ha.root import Root
 @click.option("--ready", metavar="COMMAND", help="Repeat this shell command on each node until it succeeds.")
 @click.option("--accept-problems", is_flag=True, help="Continue a roll that has stopped for a new problem.")
 @click.option("--assume-promotion", is_flag=True, help="Go on although no replica has a promotion score yet.")
+@click.option("--this-node-last", is_flag=True, help="Take this node last, even if a database then switches twice.")
 @click.option("--abandon", is_flag=True, help="Forget an unfinished roll, and do nothing else.")
 @click.option("--dry-run", is_flag=True, help="Check all nodes, print the steps, and change nothing.")
 @click.option("--yes", "-y", is_flag=True, help="Do not ask on a terminal before the roll begins.")
@@ -47,8 +48,8 @@ from ha.root import Root
 @click.argument("command", nargs=-1, metavar="[-- COMMAND...]")
 @root_option
 def roll(
-    reboot: bool, in_place: bool, ready: str | None, accept_problems: bool, assume_promotion: bool, abandon: bool,
-    dry_run: bool, yes: bool, timeout: float, command: tuple[str, ...], root: Root,
+    reboot: bool, in_place: bool, ready: str | None, accept_problems: bool, assume_promotion: bool,
+    this_node_last: bool, abandon: bool, dry_run: bool, yes: bool, timeout: float, command: tuple[str, ...], root: Root,
 ) -> None:  # fmt: skip
     """Patch, reboot or upgrade one node after another, under running services.
 
@@ -56,21 +57,22 @@ def roll(
     and reboots it or reloads Heartbeat. The next node follows when this one is back, `ha status` shows no new problem,
     replicas have caught up, and the --ready command succeeds. A COMMAND of one argument is a line for the shell.
 
-    Nodes with promoted instances come last. When it is this node's turn, another node takes over the roll.
+    Nodes with promoted instances come last. When it is this node's turn, another node takes over the roll. With
+    --reboot, the command ends when this machine reboots, so other nodes may remain, unless you add --this-node-last.
 
     On a terminal, the command asks before it begins. After a failure or an interruption, run the same command again:
     it skips the nodes that are done.
     """
     if reboot and in_place:
         raise click.UsageError("--in-place excludes --reboot, which would stop the resources on the node")
-    if abandon and (reboot or in_place or ready or accept_problems or assume_promotion or command):
+    if abandon and (reboot or in_place or ready or accept_problems or assume_promotion or this_node_last or command):
         raise UsageError("--abandon only forgets an unfinished roll: ", "give it alone")
     if command and not command[0].strip():
         raise click.UsageError("COMMAND is empty, as from an unset shell variable")
     require_running_cluster("ha cluster roll")
     if haresources_mode(root):
         raise ClientError(Exit.UNIMPLEMENTED, "a roll needs the CRM", "with haresources, use hb_standby for each node")
-    job = Job(command, reboot, in_place, ready or "", timeout, assume_promotion)
+    job = Job(command, reboot, in_place, ready or "", timeout, assume_promotion, this_node_last)
     cluster, shell = LiveCluster(root), Shell(root, root.node_name())
     hosts = Hosts(shell, timeout)
     cluster.online()  # on a machine without a cluster, this fails before the lock is created
@@ -86,7 +88,7 @@ def roll(
         if asks:
             ask_to_go_ahead(f"{'reboots' if reboot else 'rolls'} {', '.join(plan.order)}")
         if not dry_run:
-            _run(whole, plan, lambda report: Steps(job, cluster, hosts, report), accept_problems)
+            _run(whole, plan, hosts.own, lambda report: Steps(job, cluster, hosts, report), accept_problems)
 
 
 def _abandon(whole: Roll, dry_run: bool) -> None:
@@ -102,6 +104,7 @@ def _show_plan(plan: RollPlan, own: str, *, with_steps: bool) -> None:
     job = plan.job
     finisher = plan.successor and plan.successor.node
     json_answer.add_fields(order=plan.order, done=plan.record.done, finisher=finisher, finished=False)
+    json_answer.add_fields(remaining=plan.order)
     for warning in plan.warnings:
         terminal.warn(warning)
     if plan.record.done:
@@ -127,9 +130,15 @@ def _show_plan(plan: RollPlan, own: str, *, with_steps: bool) -> None:
         terminal.line(f"{successor.node} would take these steps for {own}{rest}.")
 
 
-def _run(whole: Roll, plan: RollPlan, steps: Callable[[Callable[[Event], None]], Steps], accept_problems: bool) -> None:
+def _run(
+    whole: Roll, plan: RollPlan, own: str, steps: Callable[[Callable[[Event], None]], Steps], accept_problems: bool
+) -> None:
     done = list(plan.record.done)
     successors: list[str] = []
+    rebooted: list[str] = []
+
+    def remaining() -> list[str]:
+        return [name for name in plan.order if name not in done]
 
     def report(event: Event) -> None:
         if event.kind == "output":
@@ -139,16 +148,26 @@ def _run(whole: Roll, plan: RollPlan, steps: Callable[[Callable[[Event], None]],
         if event.successor:
             successors.append(event.successor)
             json_answer.add_fields(finisher=successors[0])
+        if event.kind == "reboot":
+            rebooted.append(event.node)
         if event.kind == "done":
             done.append(event.node)
-            json_answer.add_fields(done=done)
+            json_answer.add_fields(done=done, remaining=remaining())
 
     way_out = f"To continue, run the same command again. To give up, run: {ABANDON}"
-    with unfinished(lambda: f"Not done: {', '.join(name for name in plan.order if name not in done)}. ", way_out):
-        is_finished = whole.run(plan, steps(report), report, accept_problems=accept_problems)
+    with unfinished(lambda: f"Not done: {', '.join(remaining())}. ", way_out):
+        try:
+            is_finished = whole.run(plan, steps(report), report, accept_problems=accept_problems)
+        except KeyboardInterrupt as error:
+            if not successors:
+                raise
+            text = f"interrupted, but {successors[-1]} has taken over, and may finish the roll. First see ha status."
+            raise ClientError(Exit.ERROR, text) from error
     json_answer.add_fields(finished=is_finished)
     if is_finished:
         terminal.line("All nodes are done.")
-    else:
-        verb = "finishes" if len(set(plan.order) - set(done)) == 1 else "continues"
-        terminal.line(f"This machine reboots now, and {successors[0]} {verb} the roll. For the outcome: ha status")
+        return
+    if later := [name for name in remaining() if name != rebooted[-1]]:
+        terminal.line(f"Not begun yet: {', '.join(later)}.")
+    machine, verb = "This machine" if rebooted[-1] == own else rebooted[-1], "continues" if later else "finishes"
+    terminal.line(f"{machine} reboots now, and {successors[-1]} {verb} the roll. For the outcome: ha status")

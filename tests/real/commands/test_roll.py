@@ -99,6 +99,7 @@ def test_a_roll_that_is_typed_on_the_replica_promotes_it_before_the_primary_is_p
         assert states[0].read_text().strip() == "master"
         answer = json.loads(roll(cluster, "n2", *arguments).stdout)
         assert (answer["done"], answer["finisher"], answer["finished"]) == (["n2", "n1"], "n1", True)
+        assert answer["remaining"] == []
         seen = [line.strip() for line in answer["messages"] if line.startswith("    roles:")]
         assert seen == ["roles: n1=master n2=", "roles: n1= n2=master"]
         assert roles() == ["master", "slave"]

@@ -4,6 +4,7 @@
 import itertools
 
 import pytest
+from msgspec.structs import replace
 
 from ha.admin.roll.job import Job
 from ha.admin.roll.run import Roll
@@ -82,6 +83,47 @@ def test_a_node_of_an_earlier_release_is_not_asked_to_go_on():
     world.earlier.add("n2")
     assert plan_of(world).warnings[0].endswith("To take the promoted instances last, run the command on n2")
     assert world.roll(REBOOT) and world.did("reboot") == ["n3", "n2", "n1"]
+
+
+@pytest.mark.parametrize("job", [replace(REBOOT, this_node_last=True), Job(("patch",), in_place=True)])
+def test_this_node_comes_last_on_request_and_in_place(job):
+    world = world_with(db="n2")
+    plan = plan_of(world, job)
+    assert plan.successor.later == () and not any("comes last" in each for each in plan.warnings)
+    assert world.roll(job) and world.did("command") == ["n3", "n2", "n1"]
+
+
+def test_this_node_comes_last_if_only_it_reaches_the_primarys_node():
+    def choose(candidates, later=()):
+        if later:
+            raise ClientError(Exit.UNAVAILABLE, "n3 cannot reach n2: Permission denied\n", "Use ssh.")
+        return candidates[0]
+
+    world = world_with(db="n2")
+    world.choose = choose
+    assert plan_of(world).warnings[0].startswith("n1 comes last, because n3 cannot reach n2: Permission denied. To")
+    assert world.roll(REBOOT) and world.did("reboot") == ["n3", "n2", "n1"]
+
+
+def test_a_handover_that_the_successor_has_not_taken_up_is_a_recorded_failure():
+    def refuse(*_arguments):
+        raise ClientError(Exit.UNAVAILABLE, "no result")
+
+    world = world_with(NODES[:2], db="n1")
+    world.hand_over = refuse
+    with pytest.raises(ClientError):
+        world.roll(REBOOT)
+    assert world.load().failure == "stopped before n1: no result"
+
+
+@pytest.mark.parametrize(("stale", "done_before"), [("n2", ["n2"]), ("n1", [])], ids=["replica", "primary"])
+def test_a_roll_that_begins_during_a_resync_leaves_the_only_current_copy(stale, done_before):
+    world = world_with(NODES[:2], db="n1")
+    world.stale_until[stale] = 1000
+    with pytest.raises(ClientError, match=r"after 600 s, n. has the only current copy of db"):
+        world.roll(REBOOT, accept_problems=True)
+    assert world.did("standby").count(stale) == len(world.did("standby")) and world.did("reboot") == done_before
+    assert world.roll(REBOOT) and world.did("reboot") == ["n2", "n1"]
 
 
 def test_a_successor_that_is_lost_during_the_roll_is_a_recorded_failure():

@@ -4,7 +4,13 @@
 import pytest
 from lxml import etree
 
-from ha.admin.roll.replicas import lagging, last_replica_warnings, promotable_instances, usable_scores
+from ha.admin.roll.replicas import (
+    lagging,
+    last_replica_warnings,
+    only_current_copies,
+    promotable_instances,
+    usable_scores,
+)
 from ha.client.forecast.baseline import settle
 from ha.client.rehearsal.absence import rehearse_absence
 from ha.pe.core.reading import read
@@ -49,6 +55,29 @@ def test_a_replica_that_drbds_handler_excludes_lags_but_a_stopped_one_does_not(s
     assert not lagging(scores, instances(cluster.set("n3", "standby", "on")))
     cluster.cib.root.find("configuration/constraints").append(etree.fromstring(DRBD_HANDLER))
     assert lagging(scores, instances(cluster)) == ["db"]
+
+
+@pytest.mark.parametrize(
+    ("levels", "scores", "needed"),
+    [
+        (None, ("10000", "10"), ["n1"]),
+        (None, ("10", "10000"), ["n2"]),
+        (None, ("10000", "1000"), []),
+        ("0 0 1000 10000", ("10000", None), ["n1"]),
+        ("0 1 2 3", ("3", "2"), []),
+    ],
+)
+def test_drbds_scores_show_which_node_has_the_only_current_copy(short_path, levels, scores, needed):
+    cluster = Idle(short_path, **REPLICATED).set("n1", "master-db", scores[0]).set("n2", "master-db", scores[1])
+    assert not any(each.is_stale for each in instances(cluster))
+    primitive = cluster.cib.root.find(".//primitive[@id='db']")
+    primitive.attrib.update({"provider": "linbit", "type": "drbd"})
+    if levels:
+        parameters = etree.SubElement(primitive, "instance_attributes", id="p")
+        etree.SubElement(parameters, "nvpair", id="l", name="adjust_master_score", value=levels)
+    for history in cluster.cib.root.iterfind(".//lrm_resource[@id='db']"):
+        history.attrib.update({"provider": "linbit", "type": "drbd"})
+    assert [node for node in NODES if only_current_copies(instances(cluster), node)] == needed
 
 
 def test_the_only_usable_replica_is_named_and_would_be_promoted(short_path):

@@ -36,6 +36,8 @@ class World:
         self.primaries, self.next_primaries = {}, {}
         """For each database, which runs on all nodes: its primary's node, and the nodes that it prefers after that."""
         self.resync_s, self.current_at = 0, Counter()
+        self.stale_until = Counter()
+        """As with DRBD, whose instance can be promoted during a resync."""
 
     def roll(self, job, on="n1", **options):
         here = self._seen_from(on)
@@ -104,8 +106,9 @@ class World:
 
     def instances(self):
         scores = {node: 100 * (self.monotonic() >= self.current_at[node]) for node in self.names}
+        stale = {node for node in self.names if self.monotonic() < self.stale_until[node]}
         return [
-            Instance(name, node, node == primary, INFINITY if node == primary else scores[node])
+            Instance(name, node, node == primary, INFINITY if node == primary else scores[node], node in stale)
             for name, primary in self.primaries.items()
             for node in self.names
             if node not in self.standby
