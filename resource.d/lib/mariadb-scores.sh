@@ -109,6 +109,12 @@ tend_replica() {
 	fi
 }
 
+is_promotable() {
+	read_scores
+	survey
+	complete_server "$node" "$servers" $surveyed >/dev/null || { sleep 0.5 && false; }
+}
+
 rate_without_primary() {
 	if [ -n "$promoted" ] && ! is_among "$promoted" "$answered"; then
 		degraded "cannot log in to the primary on $promoted; check its port $OCF_RESKEY_replication_port and the password"
@@ -116,9 +122,10 @@ rate_without_primary() {
 	fi
 	# While the I/O thread runs, this keeps the relay log.
 	if [ "$applying" = No ] && [ "$receiving" != No ] && ! is_stuck; then
-		sql "$node" 'START SLAVE SQL_THREAD' && survey
+		sql "$node" 'START SLAVE SQL_THREAD'
 	fi
-	if complete_server "$node" "$servers" $surveyed >/dev/null; then
+	# The other servers may be starting too.
+	if await 3 is_promotable; then
 		set_score 100
 	else
 		degraded "$(why_incomplete)"

@@ -26,7 +26,7 @@ from ha.lrm.model.execution import (
 )
 from ha.lrm.model.peers import CRMD
 from ha.lrm.model.queue import HAS_MIGRATED, RELOADS, STOP, Recurring, ResourceQueue, Task, timeout_ms
-from ha.lrm.model.results import check_failures_in_a_row, describe, failure_details, refused_result, result_of
+from ha.lrm.model.results import check_failures_in_a_row, describe, failure_details, refused_result, repeats, result_of
 from ha.lrm.msg import (
     OperationResult,
 )
@@ -171,7 +171,7 @@ class Completion:
         if is_tolerated:
             self._outbox.log("warning", *tolerance.warning_of(known))
             result = previous or tolerance.assumed_result(result)
-        changed = previous is None or (previous.rc, previous.status) != (result.rc, result.status)
+        changed = previous is None or not repeats(previous, result.rc, result.status, result.exit_reason)
         if previous is not None and result.resource.is_connection:
             changed = previous.rc != result.rc  # a timeout and the error that follows it are one loss
         if changed:

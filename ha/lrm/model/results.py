@@ -38,7 +38,7 @@ def result_of(
     rc: int = codes.ERR_GENERIC if task.killed else outcome.rc
     status: ExecutionStatus = "timeout" if task.killed else outcome.status
     last_rc_change_s = max(last_run_s, newest_change_s)
-    if previous is not None and (previous.rc, previous.status) == (rc, status):
+    if previous is not None and repeats(previous, rc, status, outcome.exit_reason):
         last_rc_change_s = previous.last_rc_change_s
     elif previous is not None:
         last_rc_change_s = max(last_rc_change_s, previous.last_rc_change_s + 1)
@@ -64,6 +64,15 @@ def result_of(
         silent_ms=silent_ms,
         deleted=deleted,
     )
+
+
+def repeats(previous: OperationResult, rc: int, status: ExecutionStatus, exit_reason: str) -> bool:
+    """Return True if a recurring operation has the same result again, which is then not reported.
+
+    The reason of a degraded result counts too, because the status shows it for as long as the resource is degraded.
+    """
+    is_degraded = rc in (codes.DEGRADED, codes.DEGRADED_PROMOTED)
+    return (previous.rc, previous.status) == (rc, status) and (not is_degraded or previous.exit_reason == exit_reason)
 
 
 def check_failures_in_a_row(result: OperationResult, last_failure: OperationResult | None) -> int:
