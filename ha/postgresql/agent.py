@@ -14,7 +14,7 @@ from ha.errors import Error
 from ha.postgresql.cluster import Cluster, Score
 from ha.postgresql.primary import Primary
 from ha.postgresql.replica import Replica, check_settings
-from ha.postgresql.server import SOCKETS, NotInstalled, Server, node_names
+from ha.postgresql.server import FOREVER_S, SOCKETS, NotInstalled, Server, node_names
 
 SUCCESS, FAILED, INVALID, NOT_INSTALLED, NOT_RUNNING, PROMOTED, DEGRADED, DEGRADED_PROMOTED = 0, 1, 2, 5, 7, 8, 190, 191
 SETUP = "run on the primary's node: ha-postgresql setup {node}"
@@ -67,7 +67,7 @@ class Agent:
         self._without_wal.unlink(missing_ok=True)
         if not self._server.pid():
             self._replica.start()
-        elif self._server.position().is_primary:
+        elif self._server.is_primary():
             raise Error("the server runs as a primary, although the cluster has not promoted it")
         self._replica.join(may_rewind=True)
         return SUCCESS
@@ -77,10 +77,7 @@ class Agent:
             self._stock("stop")
         if self._server.pid():  # pgsql also reports success if it finds a mistake in the configuration.
             self._server.stop()
-        try:
-            self._cluster.set_score(None)
-        except Error as error:
-            print(f"the promotion score stays until the next start: {error}", file=sys.stderr)
+        self._cluster.set_score(None)
         return SUCCESS
 
     def monitor(self) -> int:
@@ -91,7 +88,7 @@ class Agent:
             Path(link).symlink_to(self._server.pid_file)
         if self._stock("monitor") != SUCCESS:
             return FAILED
-        is_primary = self._server.position().is_primary
+        is_primary = self._server.is_primary(FOREVER_S)
         if self._environment.get("OCF_RESKEY_CRM_meta_interval", "0") == "0":
             if is_primary:  # Without a score, the cluster would demote the primary that its probe has found.
                 self._cluster.set_score(Score.PRIMARY)
@@ -128,6 +125,7 @@ class Agent:
         running = (self._notified("active") - self._notified("stop")) | self._notified("start")
         if self._cluster.node not in running:
             raise Error("the promotion lacks the list of running servers", "set notify=true for the clone")
+        self._promoted_node()
         self._primary.promote(running.intersection(self._cluster.others))
         return SUCCESS
 
@@ -135,7 +133,7 @@ class Agent:
         self._without_wal.unlink(missing_ok=True)
         if not self._server.pid():
             self._cluster.set_score(None)
-        elif self._server.position().is_primary:
+        elif self._server.is_primary():
             self._primary.demote(will_stop=self._cluster.node in self._notified("stop"))
         return SUCCESS
 
@@ -144,30 +142,34 @@ class Agent:
             return SUCCESS
         event = "-".join(self._environment[f"OCF_RESKEY_CRM_meta_notify_{name}"] for name in ("type", "operation"))
         if event == "pre-promote":
-            self._replica.disconnect()
+            self._replica.await_promotion(self._promoted_node())
         elif event == "post-promote":
-            self._after_promotion()
+            self._after_promotion(self._promoted_node())
         elif event == "post-start":
             self._after_start()
         elif event == "post-stop":
             is_last = len(self._cluster.nodes) == 2 and self._notified("stop") == set(self._cluster.others)
-            if is_last and self._server.position().is_primary:
+            if is_last and self._server.is_primary():
                 self._primary.commit_alone()
         return SUCCESS
 
-    def _after_promotion(self) -> None:
-        self._without_wal.unlink(missing_ok=True)
-        for node in self._notified("promote") & self._cluster.nodes:
-            if node == self._cluster.node:
-                if self._server.position().is_primary:
-                    self._cluster.set_score(Score.PRIMARY)
-            elif (promoted := self._server.position(node)).is_primary:
-                self._without_wal.write_text(str(time.monotonic()))  # If this fails, the next monitor acts at once.
+    def _promoted_node(self) -> str:
+        if len(nodes := self._notified("promote") & self._cluster.nodes) != 1:
+            raise Error("the cluster must promote exactly one of the nodes in node_list")
+        return nodes.pop()
+
+    def _after_promotion(self, node: str) -> None:
+        if node == self._cluster.node:
+            if self._server.is_primary():
+                self._cluster.set_score(Score.PRIMARY)
+        elif not self._replica.has_source():
+            self._without_wal.write_text(str(time.monotonic()))  # If this fails, the next monitor acts at once.
+            if (promoted := self._server.position(node)).is_primary:
                 self._replica.follow(node, promoted, may_rewind=False)
-                self._without_wal.unlink()
+        self._without_wal.unlink(missing_ok=True)
 
     def _after_start(self) -> None:
-        if self._server.position().is_primary:
+        if self._server.is_primary():
             self._primary.review_sole_copy(CATCH_UP_TIMEOUT_S)
         elif not self._notified("promote"):
             self._replica.join(may_rewind=False)

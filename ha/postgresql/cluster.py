@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import subprocess
+import sys
 from enum import IntEnum
 from pathlib import Path
 from typing import NamedTuple
@@ -46,8 +47,12 @@ class Cluster(NamedTuple):
         return "ANY 1 (" + ", ".join(f'"{name}"' for name in self.others) + ")"
 
     def set_score(self, score: Score | None) -> None:
+        """Set or remove the score. A failure is only logged: the server is healthy, and the next monitor retries."""
         change = ["--delete"] if score is None else ["--update", str(score.value)]
-        self._attribute(self.node, f"master-{self.resource}", "reboot", *change)
+        try:
+            self._attribute(self.node, f"master-{self.resource}", "reboot", *change)
+        except Error as error:
+            print(f"cannot change the promotion score: {error}", file=sys.stderr)
 
     def sole_copies(self) -> set[str]:
         """Return the nodes whose server may have writes that no other has."""

@@ -17,6 +17,7 @@ from xml.etree import ElementTree
 from ha import whole_file
 from ha.errors import Error
 from ha.postgresql.cluster import run_tool
+from ha.postgresql.positions import primary_of
 from ha.postgresql.replica import IS_CAUGHT_UP, rewind_marker, timestamp
 from ha.postgresql.server import CONFIGURATIONS, ROLE, Server, node_names, wait_until
 
@@ -74,7 +75,7 @@ def prepare(server: Server, password: str) -> None:
 
 def is_managed(server: Server) -> bool:
     """Return True if the agent has ever started the server."""
-    return "synchronous_standby_names" in server.read(server.role_file)
+    return "synchronous_standby_names" in server.settings()
 
 
 def setup(server: Server, nodes: list[str]) -> None:
@@ -84,7 +85,7 @@ def setup(server: Server, nodes: list[str]) -> None:
         raise Error(f"{own} is this node, whose data is copied", "name only the other nodes")
     password = server.read(server.password_file).strip().rpartition(":")[2] or secrets.token_hex(24)
     if is_managed(server):
-        if not (server.pid() and server.position().is_primary):
+        if not (server.pid() and server.is_primary()):
             raise Error("the cluster manages this server, and it is not the primary", "run this on the primary's node")
         _set_up_replicas(server, nodes, own, password)
         return
@@ -142,10 +143,9 @@ def copy(server: Server) -> None:
     node = run_tool(TOOLS, "crm_node", "--name").strip()
     if (resource := find_resource(server)) is None or not server.role_file.exists():
         raise Error("the cluster does not manage this server", f"run on the primary's node: ha-postgresql setup {node}")
-    answers, errors = server.positions(name for name in resource.nodes if name != node)
-    source = next((name for name, each in answers.items() if each.is_primary), None)
     _check_replaceable(server)
-    if source is None:
+    answers, errors = server.positions(name for name in resource.nodes if name != node)
+    if (source := primary_of(answers)) is None:
         raise Error("; ".join(["no primary answers", *(f"{name}: {text}" for name, text in errors.items())]))
     if replace_data(server, source):
         wait_until(server.pid, RESTART_TIMEOUT_S)  # The cluster records the stop as a failure, and then restarts it.
@@ -158,10 +158,10 @@ def _check_replaceable(server: Server) -> None:
     """Refuse a server that may hold one of the two copies of a write that is later than the new copy."""
     if not (is_managed(server) and server.pid()):
         return
-    own = server.position()
-    if own.is_primary or server.query(IS_CAUGHT_UP):
-        state = "is the primary" if own.is_primary else "follows the primary"
-        raise Error(f"this node's server {state}, so its data stays")
+    if server.is_primary():
+        raise Error("this node's server is the primary, so its data stays")
+    if server.query(IS_CAUGHT_UP):
+        raise Error("this node's server follows the primary, so its data stays")
 
 
 def replace_data(server: Server, source: str) -> bool:

@@ -69,6 +69,10 @@ def parse_history(text: str) -> tuple[Switch, ...]:
     return tuple(switches)
 
 
+def primary_of(answers: Mapping[str, Position]) -> str | None:
+    return next((node for node, each in answers.items() if each.is_primary), None)
+
+
 def most_advanced(node: str, answers: Mapping[str, Position], nodes: Set[str], sole_copies: Set[str]) -> str:
     """Return the node that has every acknowledged write, preferring `node`. Raise Error if that may be none of them.
 
@@ -76,8 +80,8 @@ def most_advanced(node: str, answers: Mapping[str, Position], nodes: Set[str], s
     """
     own = answers[node]
     voters = {name: each for name, each in answers.items() if each.system == own.system}
-    if primaries := sorted(name for name, each in answers.items() if each.is_primary):
-        raise Error(f"the server on {primaries[0]} is a primary already")
+    if primary := primary_of(answers):
+        raise Error(f"the server on {primary} is a primary already")
     if marked := sorted(sole_copies - voters.keys()):
         raise Error(f"{marked[0]} has committed without a replica, and its server does not answer")
     missing = sorted(nodes - voters.keys())

@@ -42,7 +42,7 @@ class Primary:
         server.query(PROMOTE)
 
     def _catch_up(self, node: str, target: Position) -> Position:
-        if not self._replica.can_follow(target):
+        if not self._replica.can_follow(node, target):
             raise Error(f"the server has diverged from the one on {node}, which has later writes")
         self._replica.connect(node)
         try:

@@ -12,7 +12,7 @@ from pathlib import Path
 from ha import whole_file
 from ha.errors import Error
 from ha.postgresql.cluster import Cluster, Score
-from ha.postgresql.positions import Position, most_advanced
+from ha.postgresql.positions import Position, most_advanced, primary_of
 from ha.postgresql.server import Server, wait_until
 
 COPY = "to replace its data, run on that node: ha-postgresql copy"
@@ -64,6 +64,9 @@ class Replica:
         connection = f"{self._server.connection(node)} application_name={self._cluster.node}"
         self._server.configure(primary_conninfo=connection)
 
+    def has_source(self) -> bool:
+        return bool(self._server.settings().get("primary_conninfo"))
+
     def disconnect(self) -> None:
         self._server.configure(primary_conninfo="")
 
@@ -71,16 +74,22 @@ class Replica:
         """Return None if the server receives no WAL at all."""
         return {"t": True, "f": False}.get(self._server.query(IS_CAUGHT_UP))
 
-    def can_follow(self, other: Position) -> bool:
-        """Return True if the other server has every complete record of this one. If in doubt, this disconnects."""
+    def can_follow(self, node: str, other: Position) -> bool:
+        """Return True if the node's server has every complete record of this one. If in doubt, this disconnects."""
         if other.contains(self._server.position()):
             return True
         self.disconnect()
         self._await_replay()
-        return other.contains(self._server.position().as_replayed())
+        return self._server.position(node).contains(self._server.position().as_replayed())
+
+    def await_promotion(self, node: str) -> None:
+        """Leave the former primary. If possible, connect to the next already, which can commit only with a replica."""
+        self.disconnect()
+        if node != self._cluster.node and self._server.position(node).contains(self._server.position()):
+            self.connect(node)
 
     def follow(self, node: str, primary: Position, *, may_rewind: bool) -> None:
-        if self.can_follow(primary):
+        if self.can_follow(node, primary):
             self.connect(node)
             return
         self._cluster.set_score(None)
@@ -94,8 +103,7 @@ class Replica:
         self._server.configure(synchronous_standby_names=cluster.synchronous_names)
         if self.is_caught_up() is None:
             answers, errors = self._server.positions(cluster.others)
-            node = next((name for name, each in answers.items() if each.is_primary), None)
-            if node is None:
+            if (node := primary_of(answers)) is None:
                 refusal = self._apply_for_promotion(answers)
                 details = [refusal] if refusal else [f"{name}: {text}" for name, text in errors.items()]
                 return "; ".join(["no primary answers", *details])
@@ -115,7 +123,7 @@ class Replica:
         except Error as error:
             cluster.set_score(None)
             return error.text
-        if not (answers or cluster.node in sole_copies or self._server.query("SHOW primary_conninfo")):
+        if not (answers or cluster.node in sole_copies or self.has_source()):
             cluster.set_score(None)  # A node that has started alone may have an old CIB, without its peer's mark.
             return "the other server has not answered since this one has started, and may have later writes"
         if best == cluster.node:

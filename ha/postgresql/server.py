@@ -23,7 +23,8 @@ ROLE = "ha_replication"
 SOCKETS = "/var/run/postgresql"
 CONFIGURATIONS = Path("/etc/postgresql")
 FIRST_VERSION = 15
-ANSWER_TIMEOUT_S = 5
+ANSWER_TIMEOUT_S = 10
+"""A frozen server must not hold up a failover for the whole timeout of an operation."""
 FOREVER_S = 86400
 """For programs whose default timeout is too short. The cluster enforces the operation's own."""
 ENVIRONMENT = {"PATH": "/usr/bin:/bin", "PGOPTIONS": "-c statement_timeout=0"}
@@ -118,9 +119,13 @@ class Server:
             fcntl.flock(lock, fcntl.LOCK_EX)
             yield
 
+    def settings(self) -> dict[str, str]:
+        """Return the settings of the role file."""
+        return dict(re.findall(r"(?m)^(\w+) = '(.*)'$", self.read(self.role_file)))
+
     def configure(self, **settings: str) -> None:
         """Change settings in the role file, and make a running server reload it."""
-        before = dict(re.findall(r"(?m)^(\w+) = '(.*)'$", self.read(self.role_file)))
+        before = self.settings()
         if before | settings == before:
             return
         lines = "".join(f"{name} = '{value}'\n" for name, value in (before | settings).items())
@@ -185,11 +190,14 @@ class Server:
     def query(self, script: str, node: str | None = None, timeout_s: float = FOREVER_S) -> str:
         return _output(self._psql(self.connection(node), script), "psql", timeout_s).strip()
 
+    def is_primary(self, timeout_s: float = ANSWER_TIMEOUT_S) -> bool:
+        return self.query("SELECT pg_is_in_recovery()", timeout_s=timeout_s) == "f"
+
     def _ask(self, node: str | None) -> subprocess.Popen[str]:
         return self._psql(f"{self.connection(node)} replication=database", POSITION)
 
     def position(self, node: str | None = None) -> Position:
-        return _position(_output(self._ask(node), "psql", ANSWER_TIMEOUT_S if node else FOREVER_S))
+        return _position(_output(self._ask(node), "psql", ANSWER_TIMEOUT_S))
 
     def positions(self, nodes: Iterable[str]) -> tuple[dict[str, Position], dict[str, str]]:
         """Ask the nodes' servers at the same time. Return the answers, and for each other node the error."""

@@ -17,6 +17,7 @@ PAGE = "postgresql.md"
 EXAMPLE = REPOSITORY / "docs/examples/postgresql-replicated.yaml"
 ADDRESS = "192.0.2.200"
 AGENT = "/usr/lib/ha/share/heartbeat/resource.d/ocf/heartbeat/PostgreSQL"
+PROGRAMS = "/usr/lib/postgresql/15/bin"
 SWITCHOVER = ("ha resource move postgresql {node}", "ha resource clear postgresql")
 ACCOUNT = f"CREATE ROLE client LOGIN PASSWORD 'secret'; {TABLE}; GRANT ALL ON numbers TO client"
 CAUGHT_UP = "100"
@@ -62,7 +63,7 @@ def service(_: Cluster | None = None) -> PostgreSQL:
 
 
 def query(cluster: Cluster, node: str, sql: str, *, check: bool = True) -> str:
-    psql = ["setpriv", "--reuid=postgres", "/usr/lib/postgresql/15/bin/psql", "-XAtq", "-d", "postgres", "-c", sql]
+    psql = ["setpriv", "--reuid=postgres", f"{PROGRAMS}/psql", "-XAtq", "-d", "postgres", "-c", sql]
     return cluster[node].run(psql, check=check).stdout.strip()
 
 

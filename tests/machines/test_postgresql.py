@@ -43,15 +43,13 @@ def others(cluster: Cluster, *names: str) -> list[str]:
     return [name for name in cluster.nodes if name not in names]
 
 
-def cut_replication(cluster: Cluster, *replicas: str) -> None:
-    """Keep these nodes from reaching any other server, until their next boot. The cluster's own packets pass."""
-    cluster.run_on_all("ip rule add ipproto tcp dport 5432 prohibit", replicas)
-    for name in replicas:
-        query(cluster, name, "SELECT pg_terminate_backend(pid) FROM pg_stat_wal_receiver")
+def cut_replication(cluster: Cluster, primary: str, replica: str, verb: str = "add") -> None:
+    """Keep a node from reaching the primary's server, until its next boot. The cluster's own packets pass."""
+    cluster.run(replica, f"ip rule {verb} to {cluster[primary].address} ipproto tcp dport 5432 prohibit")
 
 
-def repair_replication(cluster: Cluster, *replicas: str) -> None:
-    cluster.run_on_all("ip rule delete ipproto tcp dport 5432 prohibit", replicas)
+def repair_replication(cluster: Cluster, primary: str, replica: str) -> None:
+    cut_replication(cluster, primary, replica, "delete")
 
 
 def assert_commits_wait(cluster: Cluster, client: WritingClient, primary: str) -> None:
@@ -109,16 +107,15 @@ def test_no_acknowledged_write_is_lost_in_a_switchover_two_crashes_and_a_roll() 
 
         # One replica falls behind, and then the other. The primary is lost with commits that nobody has received.
         behind, ahead = others(cluster, third)
-        cut_replication(cluster, behind)
-        client.await_writes()
-        cut_replication(cluster, ahead)
-        assert_commits_wait(cluster, client, third)
         cluster.run(ahead, f"ha resource ban postgresql {ahead} --promoted")
         cluster[third].run("systemctl disable heartbeat")  # so that it returns only after the promotion
-        cluster.run_on_all(f"ip rule add to {cluster[third].address} ipproto tcp dport 5432 prohibit", [behind, ahead])
-        repair_replication(cluster, behind, ahead)
+        cut_replication(cluster, third, behind)
+        client.await_writes()
+        cut_replication(cluster, third, ahead)
+        assert_commits_wait(cluster, client, third)
         cluster.cut_power(third)
-        cluster.run_on_all(f"ip rule delete to {cluster[third].address} ipproto tcp dport 5432", [behind, ahead])
+        for name in (behind, ahead):
+            repair_replication(cluster, third, name)
         client.await_writes()
         assert primaries(cluster) == [behind]
         assert not client.lost()
@@ -126,9 +123,8 @@ def test_no_acknowledged_write_is_lost_in_a_switchover_two_crashes_and_a_roll() 
         cluster.run(third, "systemctl enable --now heartbeat")
         cluster.run(ahead, "ha resource clear postgresql")
         assert await_healthy(cluster) == behind
-        assert "COMMIT" in cluster.run(
-            third, f"/usr/lib/postgresql/15/bin/pg_waldump -r Transaction {FOLDER}/main.diverged-*/0*[0-9A-F] | tail"
-        )
+        kept = f"for file in {FOLDER}/main.diverged-*/*[0-9A-F]; do {recipe.PROGRAMS}/pg_waldump $file; done"
+        assert "COMMIT" in cluster[third].run(kept, check=False).stdout
         assert_equal_copies(cluster, behind)
         await_no_warning(cluster)
 
@@ -155,12 +151,12 @@ def test_double_faults_delay_the_promotion_and_lose_nothing() -> None:
 
         # The only replica with the last writes is stopped, and then the primary's server fails.
         behind, ahead = others(cluster, second)
-        cut_replication(cluster, behind)
+        cut_replication(cluster, second, behind)
         client.await_writes()
         cluster.run(ahead, f"ha resource ban postgresql {ahead}")
         cluster.run(second, f"ha resource ban postgresql {second} --no-wait")
         wait_until(lambda: not cluster[second].processes("postgres"), TIMEOUT_S, every=1, what="the primary's stop")
-        repair_replication(cluster, behind)
+        repair_replication(cluster, second, behind)
         await_problem(cluster, behind, "the last writes may be only on")
         assert primaries(cluster) == []
         cluster.run(behind, "ha resource clear postgresql")
@@ -170,7 +166,7 @@ def test_double_faults_delay_the_promotion_and_lose_nothing() -> None:
         # All nodes lose power while one replica is behind, and the primary stays off.
         third = await_healthy(cluster)
         behind, ahead = others(cluster, third)
-        cut_replication(cluster, behind)
+        cut_replication(cluster, third, behind)
         client.await_writes()
         for name in cluster.nodes:
             cluster[name].power_off()
@@ -187,13 +183,13 @@ def test_a_replica_that_cannot_follow_is_reported_and_repaired() -> None:
     with database() as (cluster, client):
         primary = await_healthy(cluster)
         stale, other = others(cluster, primary)
-        cut_replication(cluster, stale)
+        cut_replication(cluster, primary, stale)
         query(cluster, primary, "ALTER SYSTEM SET wal_keep_size = 0")
         query(cluster, primary, "SELECT pg_reload_conf()")
         for _ in range(3):
             client.await_writes()
             query(cluster, primary, "SELECT pg_switch_wal(); CHECKPOINT")
-        repair_replication(cluster, stale)
+        repair_replication(cluster, primary, stale)
         await_problem(cluster, primary, "ha-postgresql copy")
         (copy,) = between(RETURN, LOSSES)
         assert cluster.run(stale, *copy.commands).endswith(f"{stale}: the server runs\n")
@@ -216,14 +212,14 @@ def test_one_of_two_servers_commits_alone_and_the_other_is_not_promoted_without_
         first = await_healthy(cluster)
         (second,) = others(cluster, first)
         await_no_warning(cluster)
-        cut_replication(cluster, second)
+        cut_replication(cluster, first, second)
         assert_commits_wait(cluster, client, first)
 
         cluster[first].run("systemctl disable heartbeat")
         cluster.cut_power(first)
         client.await_writes()
         assert primaries(cluster) == [second] and sole_copies(cluster, second) == 1
-        repair_replication(cluster, second)
+        repair_replication(cluster, first, second)
         cluster.run(first, "systemctl enable --now heartbeat")
         assert await_healthy(cluster) == second
         wait_until(lambda: not sole_copies(cluster, second), TIMEOUT_S, every=1, what="the end of the mark")
