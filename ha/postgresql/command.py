@@ -224,7 +224,7 @@ def main(arguments: list[str]) -> int:
         elif given.command == "check":
             check_unused(server)
         else:
-            receive(server, *node_names([given.source]), password=sys.stdin.read())
+            receive(server, node_names([given.source])[0], sys.stdin.read())
     except (Error, OSError) as error:
         print(f"ha-postgresql: {error}", file=sys.stderr)
         return 1
