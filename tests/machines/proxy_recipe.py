@@ -6,6 +6,7 @@ from __future__ import annotations
 import contextlib
 import threading
 from collections.abc import Iterator
+from functools import partial
 from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
@@ -22,6 +23,8 @@ ADDRESS = "192.0.2.100"
 RESOURCE = "proxy-address"
 ANSWER_TIMEOUT_S = 8
 """The page's timeout for clients."""
+ROLL_TIMEOUT_S = 600
+"""The limit for the page's commands, of which the roll takes longest."""
 BACKEND = (f"{NET}.{SWITCH_NUMBER}", 8080)
 SWITCHOVER = f"ha resource move {RESOURCE} && ha resource clear {RESOURCE}"
 SWITCHOVER_IN_PACEMAKER = f"crm_resource -r {RESOURCE} --move && crm_resource --wait && crm_resource -r {RESOURCE} -U"
@@ -35,7 +38,7 @@ def servers() -> Image:
 
 
 def reader(cluster: Cluster, changes: dict[str, str] | None = None) -> Reader:
-    return Reader(cluster.nodes, cluster.run, _FILES, _BACKENDS | (changes or {}))
+    return Reader(cluster.nodes, partial(cluster.run, timeout_s=ROLL_TIMEOUT_S), _FILES, _BACKENDS | (changes or {}))
 
 
 def prepare(cluster: Cluster) -> None:
