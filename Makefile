@@ -133,7 +133,7 @@ sim: setup ## a swarm of simulated clusters: make sim SEEDS=5000; with operators
 bench: setup ## print the figures of the benchmarks that need no lab
 	$(BIN)/python -m tests.bench
 
-benchmarks: setup ## as root: measure beside Pacemaker and write docs/benchmarks.md (40 minutes): make benchmarks ONLY=idle
+benchmarks: setup ## as root: measure beside other products and write docs/benchmarks.md (an hour): make benchmarks ONLY=idle
 	@$(BIN)/python -m tests.bench.headline $(if $(ONLY),--only $(ONLY))
 
 conformance: setup ## the scheduler against Pacemaker's cases: make conformance CASES=PACEMAKER_CHECKOUT

@@ -52,6 +52,7 @@ class WritingClient:
         self.releases_s: dict[str, float] = {}
         """For each fault that `waiting` has named, the time until the waiting request ended with an error."""
         self.last_error = ""
+        self.is_paused = False
         self._network, self._service, self._every_s = network, service, every_s
         self._waiting = threading.Semaphore(most_waiting)
 
@@ -60,7 +61,7 @@ class WritingClient:
             for number in itertools.count(1):
                 if ending.wait(self._every_s):
                     return
-                if self._waiting.acquire(blocking=False):
+                if not self.is_paused and self._waiting.acquire(blocking=False):
                     threading.Thread(target=self._write, args=(number,), daemon=True).start()
 
     def _write(self, number: int) -> None:

@@ -60,7 +60,8 @@ def test_the_page_names_every_benchmark_that_it_does_not_run_in_full():
 
 def client_figures(gaps_s, fence_s):
     cuts = [{"gap": gap_s, "fence agent": fence_s, "release": 5.0, "dc": gap_s == gaps_s[0]} for gap_s in gaps_s]
-    return {"power cut": cuts, "switchover": [0.5], "return": [0.1], "idle cpu%": 1.0, "writes": 2000, "lost": 3}
+    others = {"switchover": [0.5], "return": [0.1], "idle cpu%": 1.0, "writes": 2000, "lost": 3}
+    return {"power cut": cuts, "versions": {"nginx": "1.0"}, **others}
 
 
 def test_a_section_of_cases_needs_them_all_and_subtracts_each_fence_agent(tmp_path):

@@ -11,7 +11,7 @@ from tests.lab.hosts import now, wait_until
 from tests.lab.machines.machine import Machines
 from tests.lab.writing_client import TIMEOUT_S, Service, WritingClient, writing
 
-SETTLE_S, IDLE_S = 5, 30
+SETTLE_S, IDLE_S = 8, 30
 POLL_S = 0.25
 SWITCHOVER, POWER_CUT, RETURN = "switchover", "power cut", "return"
 
@@ -66,8 +66,11 @@ def holder(machines: Machines, address: str) -> str:
 
 
 def measure(contender: Contender, pace: Pace, rounds: int, idle_s: float, progress: Callable[[str], None]) -> dict:
-    """In each round, the primary moves and then loses its power. In the first, it is also the DC."""
-    figures: dict = {"idle cpu%": _idle_percent(contender, idle_s), SWITCHOVER: [], POWER_CUT: [], RETURN: []}
+    """In each round, the primary moves and then loses its power. In the first, it is also the DC.
+
+    The idle time comes before the last round, when the one-time work of a new cluster is over.
+    """
+    figures: dict = {SWITCHOVER: [], POWER_CUT: [], RETURN: []}
 
     def record(fault: str, sample: object) -> None:
         figures[fault].append(sample)
@@ -75,6 +78,9 @@ def measure(contender: Contender, pace: Pace, rounds: int, idle_s: float, progre
 
     with writing(contender.machines.network, contender.service, *pace) as client:
         for number in range(rounds):
+            if number == rounds - 1:
+                figures["idle cpu%"] = _idle_percent(contender, client, idle_s)
+                progress(f"idle: {figures['idle cpu%']:.2f} % of a core")
             on_dc, is_placed = number == 0, False
             while not is_placed:
                 record(SWITCHOVER, _switchover_s(contender, client, towards_dc=on_dc))
@@ -87,11 +93,13 @@ def measure(contender: Contender, pace: Pace, rounds: int, idle_s: float, progre
     return figures | {"writes": len(client.acknowledged), "lost": len(client.lost())}
 
 
-def _idle_percent(contender: Contender, seconds: float) -> float:
+def _idle_percent(contender: Contender, client: WritingClient, seconds: float) -> float:
     machine = contender.machines[contender.primary()]
+    client.is_paused = True
     pause(SETTLE_S)
     began, used_s = now(), machine.cpu()
     pause(seconds)
+    client.is_paused = False
     return 100 * (machine.cpu() - used_s) / (now() - began)
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Measures the headline figures beside Pacemaker, and writes docs/benchmarks.md: `make benchmarks`.
+"""Measures the headline figures beside other products, and writes docs/benchmarks.md: `make benchmarks`.
 
   __main__    the command: runs each section in a process of its own, then renders the pages
   section     what a section provides and receives

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Measures the headline figures beside Pacemaker, prints them as two pages, and writes those into docs/.
+"""Measures the headline figures beside other products, prints them as two pages, and writes those into docs/.
 
 Progress goes to standard error. Each section's figures are saved, so a section that fails does not lose the others.
 A section without saved figures keeps the text that its page has. With --quick, no page is written.

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import functools
+import re
 import statistics
 from collections.abc import Callable
 from contextlib import AbstractContextManager
@@ -12,10 +13,12 @@ from typing import NamedTuple
 from tests.bench.client_gaps import keepalived, managers, measurement, patroni
 from tests.bench.client_gaps.measurement import POWER_CUT, RETURN, SWITCHOVER, Contender, Pace
 from tests.bench.headline.section import STACKS, Row, Run, Section
+from tests.lab.machines.machine import Machine
 from tests.lab.writing_client import MOST_WAITING
 from tests.machines import mariadb_recipe, postgresql_recipe, proxy_recipe
 
 ROUNDS = 3
+PACKAGES = ("nginx", "keepalived", "postgresql-15", "patroni", "etcd-server", "mariadb-server", "resource-agents")
 DATABASE_PACE = Pace(0.05, MOST_WAITING)
 PROXY_PACE = Pace(0.01, 250)
 
@@ -67,6 +70,12 @@ CASES = tuple(
 )
 
 
+def _versions(machine: Machine) -> dict[str, str]:
+    """Return the upstream version of each of PACKAGES that the machine has."""
+    installed = machine.run(["dpkg-query", "--show", *PACKAGES], check=False).stdout
+    return dict(re.findall(r"^(\S+)\t(?:\d+:)?([\d.]+)", installed, re.MULTILINE))
+
+
 def measure(run: Run) -> dict:
     name, product = run.case.split(".")
     subject = SUBJECTS[name]
@@ -76,7 +85,8 @@ def measure(run: Run) -> dict:
     with start() as contender:
         run.progress("the service runs")
         rounds, idle_s = (1, 1) if run.quick else (ROUNDS, measurement.IDLE_S)
-        return measurement.measure(contender, subject.pace, rounds, idle_s, run.progress)
+        versions = _versions(contender.machines["n1"])
+        return measurement.measure(contender, subject.pace, rounds, idle_s, run.progress) | {"versions": versions}
 
 
 def _gaps_s(figures: dict, *, only_dc: bool = False) -> list[float]:
@@ -122,6 +132,7 @@ def _table(name: str, figures: dict) -> list[Row]:
 
 def describe(figures: dict) -> list[str | list[Row]]:
     rounds = len(figures[CASES[0]][POWER_CUT])
+    versions = {name: version for each in figures.values() for name, version in each["versions"].items()}
     blocks: list[str | list[Row]] = [
         "a client keeps writing to a service on three hosts with systemd. It opens a new connection every "
         f"{PROXY_PACE.every_s * 1000:.0f} ms to the proxy, and every {DATABASE_PACE.every_s * 1000:.0f} ms to a "
@@ -129,13 +140,14 @@ def describe(figures: dict) -> list[str | list[Row]]:
         f"so it includes that interval. Each cluster runs alone, through {rounds} rounds of a switchover and a power "
         "cut of the primary's host. The cuts are spread over the period of each product's timers. Figures are medians "
         "unless a row says otherwise. `ONLY=clients.proxy` or `ONLY=clients.proxy.ours` repeats a part.",
-        "All products have their default timeouts, and the rivals are Debian 12's. Heartbeat and Pacemaker run the "
+        "All products have their default timeouts. Heartbeat and Pacemaker run the "
         "same recipe and agents, and both fence: the stock `fence_apc` works a simulated power switch. **Its run time "
         "is subtracted from the gap of both, so add that of your own device.** keepalived and Patroni do not fence. A "
         "fenced host boots only after the service is back, as a real one takes a minute. Disks are in memory and the "
         "databases are nearly empty, so a busy database takes longer under every product.",
         "A waiting client has sent its request before the power cut. The idle cost is the processor time of the whole "
-        f"host over {measurement.IDLE_S} s without a client, with the agents and the server.",
+        f"host over {measurement.IDLE_S} s without a client, with the agents and the server. Debian's packages "
+        f"are {', '.join(f'{name} {version}' for name, version in sorted(versions.items()))}.",
     ]
     for name, subject in SUBJECTS.items():
         blocks += [f"### {subject.title}", subject.remarks, _table(name, figures)]

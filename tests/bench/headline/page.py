@@ -17,7 +17,7 @@ WIDTH = 130
 INTRODUCTION = (
     "This page is the output of `make benchmarks`, which needs root and takes about an hour. "
     "`make benchmarks ONLY=idle` measures one section again. Each ratio is Heartbeat's figure divided by the one "
-    "before the ratio."
+    "to the ratio's left."
 )
 OTHER_PAGES = (
     "The internals have [benchmarks of single parts](internals/benchmarks.md), and "
