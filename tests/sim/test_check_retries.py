@@ -138,7 +138,7 @@ def test_a_lift_that_attrd_has_not_received_is_repeated_by_the_next_dc():
     )),
 ])  # fmt: skip
 def test_other_settings_do_not_prevent_the_recovery(lines):
-    outage = Outage([*lines, *ONLY_N2]).run(15)
+    outage = Outage([*lines, *ONLY_N2]).run(12)
     assert outage.where() == []
     assert outage.end().run(22).where() == ["n2"]
 
