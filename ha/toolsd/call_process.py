@@ -6,7 +6,8 @@ agent makes dozens of calls in a failover, one after another.
 
 Rules:
 
-* A process stays only if it ran one of the agents' tools for toolsd's own user, and the tool left nothing behind.
+* A process stays only if it ran one of the agents' tools for toolsd's own user, which ended normally and left nothing
+  behind.
 * It serves only callers with the identity of its first one. It returns any other call to toolsd, and exits.
 * It exits when it has not been needed for MAX_IDLE_S, and when toolsd closes their channel.
 
@@ -21,10 +22,11 @@ import resource
 import select
 import signal
 import socket
+import sys
 import tempfile
 import threading
 import traceback
-from typing import NoReturn
+from typing import NoReturn, TextIO
 
 from setproctitle import setproctitle
 
@@ -32,7 +34,6 @@ from ha.client.source import xml_input
 from ha.ipc.credentials import peer_of
 from ha.toolsd import caller
 from ha.toolsd.caller import ProcessProfile, Refused
-from ha.toolsd.calls import FOR_AGENTS
 
 MAX_IDLE_S = 20
 """Longer than the usual interval of a monitor, so that a failover finds a spare."""
@@ -60,15 +61,16 @@ def receive_call(channel: socket.socket) -> socket.socket | None:
 
 def serve(connection: socket.socket, channel: socket.socket, own: ProcessProfile, node: str) -> NoReturn:
     """Serve calls in a new fork of toolsd, and exit. `own` describes the toolsd process."""
-    status = 0
+    status, log = 0, sys.stderr
     try:
         _detach_from_toolsd(connection.fileno(), channel.fileno())
-        _serve_calls(connection, channel, own, node)
+        log = os.fdopen(os.dup(2), "w", buffering=1, encoding="utf-8")  # each call replaces the standard streams
+        _serve_calls(connection, channel, log, own, node)
     except (Refused, EOFError, ValueError, OSError, KeyboardInterrupt):
         pass  # the caller has its exit code, runs the tool itself, or is gone
     except BaseException:
         status = CRASHED
-        traceback.print_exc()
+        traceback.print_exc(file=sys.stderr if log.closed else log)
     finally:
         os._exit(status)
 
@@ -86,19 +88,22 @@ def _detach_from_toolsd(*kept: int) -> None:
     signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
-def _serve_calls(connection: socket.socket, channel: socket.socket, own: ProcessProfile, node: str) -> None:
+def _serve_calls(
+    connection: socket.socket, channel: socket.socket, log: TextIO, own: ProcessProfile, node: str
+) -> None:
     null = os.open(os.devnull, os.O_RDWR)
     peer = peer_of(connection)
     first = caller.profile_of(peer)
     has_time_limit = first.limits[resource.RLIMIT_CPU][0] != resource.RLIM_INFINITY  # later calls would share it
     if peer.uid != os.geteuid() or has_time_limit:
         channel.close()
+        log.close()
         caller.adopt_identity(peer, first, own)
         caller.run_call(connection, null)
         return
     caller.adopt_identity(peer, first, own)
     holdings, largest_kib = _holdings(), _peak_kib() + MAX_GROWTH_KIB
-    while caller.run_call(connection, null) in FOR_AGENTS:
+    while caller.run_call(connection, null):
         _forget_call()
         if _holdings() != holdings or _peak_kib() > largest_kib:
             return

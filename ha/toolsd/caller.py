@@ -28,7 +28,7 @@ from setproctitle import setproctitle
 from ha.cli import entry
 from ha.cli.utf8 import use_utf8_streams
 from ha.ipc.credentials import Peer
-from ha.toolsd.calls import is_served
+from ha.toolsd.calls import FOR_AGENTS, is_served
 from ha.toolsd.request import GO, MAX_REQUEST_BYTES, NUMBER_BYTES, RequestError, number, read_number, unpack
 
 REQUEST_TIMEOUT_S = 2
@@ -36,14 +36,15 @@ REQUEST_TIMEOUT_S = 2
 CONFINED = ("NoNewPrivs", "Seccomp", "CapBnd")
 """The lines of /proc/PID/status that must be equal for toolsd and the caller."""
 SHARED = ("ns/mnt", "ns/net", "ns/pid", "ns/user", "root")
+INTERRUPTED = 128 + signal.SIGINT
 
 
 class Refused(Exception):
     """toolsd does not serve this call, so the caller runs the tool itself."""
 
 
-def run_call(connection: socket.socket, null: int) -> str:
-    """Run a call, send its exit code, and return the command's name. The process must have the caller's identity.
+def run_call(connection: socket.socket, null: int) -> bool:
+    """Run a call with the identity that this process has, and send its exit code. Return True if another may follow.
 
     `null` is a descriptor of /dev/null. If the connection closes before the client has sent GO, the client runs the
     tool itself. Raises Refused, RequestError, OSError.
@@ -53,25 +54,25 @@ def run_call(connection: socket.socket, null: int) -> str:
     _await_go(connection)
     setproctitle(" ".join(["toolsd:", command, *arguments]))  # a process named pacemakerd counts as Pacemaker
     sys.argv = [command, *arguments]
-    code = _run_command(command)
+    code, has_crashed = _run_command(command)
     _release_caller(connection, null)
     connection.send(bytes((code & 0xFF,)))
-    return command
+    return command in FOR_AGENTS and not has_crashed and code != INTERRUPTED
 
 
-def _run_command(command: str) -> int:
-    """Run a command, and return the exit code that the Python interpreter would give for the way it ended."""
+def _run_command(command: str) -> tuple[int, bool]:
+    """Run a command. Return the exit code that the Python interpreter would give, and whether the command crashed."""
     try:
-        return entry.enter(command)
+        return entry.enter(command), False
     except SystemExit as leaving:
         if isinstance(leaving.code, str):
             print(leaving.code, file=sys.stderr)
-        return leaving.code if isinstance(leaving.code, int) else int(leaving.code is not None)
+        return leaving.code if isinstance(leaving.code, int) else int(leaving.code is not None), False
     except KeyboardInterrupt:
-        return 128 + signal.SIGINT  # interrupted before the command's own handler was in place
+        return INTERRUPTED, False  # interrupted before the command's own handler was in place
     except BaseException:
         traceback.print_exc()
-        return 1
+        return 1, True
 
 
 # The caller --------------------------------------------------------------------------------------------------------

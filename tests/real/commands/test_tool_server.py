@@ -264,6 +264,22 @@ def test_the_agents_tools_keep_no_state_between_calls(node: dict[str, str], tmp_
     assert not done.stdout, done.stdout
 
 
+@pytest.mark.usefixtures("heeds_ctrl_c")
+def test_an_interrupted_process_does_not_stay(node: dict[str, str]) -> None:
+    title = f"cibadmin --modify --xml-pipe --xpath //interrupted-{os.getpid()}"
+
+    def interrupted() -> list[int]:
+        with subprocess.Popen([CLIENT, "/bin/false", *title.split()], env=node, stdin=subprocess.PIPE) as caller:
+            wait_for(lambda: caller.poll() == NOT_SERVED or processes(f"toolsd: {title}"), "somebody does the work")
+            servers = processes(f"toolsd: {title}")
+            caller.send_signal(signal.SIGINT)
+            caller.wait(60)
+            return servers
+
+    [server] = wait_for(interrupted, "toolsd serves the call")
+    wait_for(lambda: not Path(f"/proc/{server}").exists(), "it has ended", MAX_IDLE_S / 2)
+
+
 def test_the_spares_end_with_toolsd(node: dict[str, str]) -> None:
     idle = wait_for(lambda: spares(node), "a process stays")
     os.kill(toolsd(node), signal.SIGKILL)
