@@ -141,6 +141,13 @@ def test_a_resource_is_probed_started_monitored_stopped_and_cleaned_up(host, nod
     assert calls(host, "web")[-2:] == ["stop ", "monitor "]
 
 
+def test_the_daemon_reports_each_timeout_of_a_monitor_that_tolerates_some(host, node):
+    monitor = {"interval_ms": 100, "timeout_ms": 1_000, "meta": {"tolerate_timeouts": "2"}}
+    assert node.result("monitor", "slow", "sleep 60", **monitor).status == "done"
+    assert node.next(OperationResult).status == "timeout"
+    assert node.result("stop", "slow").rc == 0
+
+
 @pytest.mark.parametrize("text", ['é "a" <b> & c', "a\tb\nc'\\n", "😀"])
 def test_any_text_reaches_the_agent(host, node, text):
     assert node.result("start", "text", 'printf %s "$OCF_RESKEY_mark" > /run/mark', text).rc == 0
