@@ -8,6 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from tests.lab.client_protocols import PostgreSQL
 from tests.lab.hosts import now, wait_until
 from tests.lab.machines import images
 from tests.lab.writing_client import WritingClient, writing
@@ -18,7 +19,7 @@ from tests.machines.recipes import await_no_warning, holders, in_use
 from tests.real.support.false_alarms import assert_no_false_alarm
 
 FOLDER = "/var/lib/postgresql/15"
-WRITE_EVERY_S = 0.25
+WRITE_EVERY_S = 0.4
 ADD, CONNECT = "Add PostgreSQL to the cluster", "Connect the clients"
 SWITCH, RETURN = "Switch over to another node", "When a node returns"
 LOSSES, PAIR = "What can be lost, and what safety costs", "PostgreSQL on two nodes"
@@ -34,7 +35,8 @@ def database(count: int = 3) -> Iterator[tuple[Cluster, WritingClient]]:
             cluster["n1"].write("/root/pair.yaml", recipe.configuration("n1 n2"))
             cluster.run("n1", "ha apply --merge pair.yaml")
         recipe.finish(cluster)
-        with writing(cluster.machines.network, recipe.service(), WRITE_EVERY_S) as client:
+        service = PostgreSQL(f"{recipe.service().connection} sslmode=disable")  # TLS would double the cost of a write.
+        with writing(cluster.machines.network, service, WRITE_EVERY_S) as client:
             yield cluster, client
         assert not client.lost()
 
@@ -50,6 +52,17 @@ def cut_replication(cluster: Cluster, primary: str, replica: str, verb: str = "a
 
 def repair_replication(cluster: Cluster, primary: str, replica: str) -> None:
     cut_replication(cluster, primary, replica, "delete")
+
+
+def ban(cluster: Cluster, node: str) -> None:
+    """Stop the node's server, and keep it stopped."""
+    cluster.run(node, f"crm_resource --ban --resource postgresql-clone --node {node}")
+    wait_until(lambda: not cluster[node].processes("postgres"), TIMEOUT_S, every=1, what="the server's stop")
+
+
+def lift_bans(cluster: Cluster, *nodes: str) -> None:
+    for node in nodes:
+        cluster.run(node, f"crm_resource --clear --resource postgresql-clone --node {node}")
 
 
 def assert_commits_wait(cluster: Cluster, client: WritingClient, primary: str) -> None:
@@ -107,7 +120,7 @@ def test_no_acknowledged_write_is_lost_in_a_switchover_two_crashes_and_a_roll() 
 
         # One replica falls behind, and then the other. The primary is lost with commits that nobody has received.
         behind, ahead = others(cluster, third)
-        cluster.run(ahead, f"ha resource ban postgresql {ahead} --promoted")
+        cluster.run(ahead, f"crm_resource --ban --promoted --resource postgresql-clone --node {ahead}")
         cluster[third].run("systemctl disable heartbeat")  # so that it returns only after the promotion
         cut_replication(cluster, third, behind)
         client.await_writes()
@@ -121,7 +134,7 @@ def test_no_acknowledged_write_is_lost_in_a_switchover_two_crashes_and_a_roll() 
         assert not client.lost()
 
         cluster.run(third, "systemctl enable --now heartbeat")
-        cluster.run(ahead, "ha resource clear postgresql")
+        lift_bans(cluster, ahead)
         assert await_healthy(cluster) == behind
         kept = f"for file in {FOLDER}/main.diverged-*/*[0-9A-F]; do {recipe.PROGRAMS}/pg_waldump $file; done"
         assert "COMMIT" in cluster[third].run(kept, check=False).stdout
@@ -149,19 +162,19 @@ def test_double_faults_delay_the_promotion_and_lose_nothing() -> None:
         second = await_healthy(cluster)
         assert second != first
 
-        # The only replica with the last writes is stopped, and then the primary's server fails.
+        # The only replica with the last writes is stopped, and then the primary.
         behind, ahead = others(cluster, second)
         cut_replication(cluster, second, behind)
         client.await_writes()
-        cluster.run(ahead, f"ha resource ban postgresql {ahead}")
-        cluster.run(second, f"ha resource ban postgresql {second} --no-wait")
-        wait_until(lambda: not cluster[second].processes("postgres"), TIMEOUT_S, every=1, what="the primary's stop")
+        ban(cluster, ahead)
+        ban(cluster, second)
         repair_replication(cluster, second, behind)
         await_problem(cluster, behind, "the last writes may be only on")
         assert primaries(cluster) == []
-        cluster.run(behind, "ha resource clear postgresql")
-        await_healthy(cluster)
+        lift_bans(cluster, ahead)
+        client.await_writes()
         assert not client.lost()
+        lift_bans(cluster, second)
 
         # All nodes lose power while one replica is behind, and the primary stays off.
         third = await_healthy(cluster)
@@ -197,11 +210,12 @@ def test_a_replica_that_cannot_follow_is_reported_and_repaired() -> None:
         assert await_healthy(cluster) == primary
         await_no_warning(cluster)
 
-        cluster.run(stale, f"ha resource ban postgresql {other} && ha resource ban postgresql {primary} --no-wait")
+        ban(cluster, other)
+        ban(cluster, primary)
         await_problem(cluster, stale, "the last writes may be only on")
         recipe.reader(cluster, n3=stale).follow(between(LOSSES, PAIR), on=stale)
         client.await_writes()
-        cluster.run(stale, "ha resource clear postgresql")
+        lift_bans(cluster, other, primary)
         assert await_healthy(cluster) == stale
         wait_until(lambda: not sole_copies(cluster, stale), TIMEOUT_S, every=1, what="the end of the mark")
 
@@ -224,12 +238,13 @@ def test_one_of_two_servers_commits_alone_and_the_other_is_not_promoted_without_
         assert await_healthy(cluster) == second
         wait_until(lambda: not sole_copies(cluster, second), TIMEOUT_S, every=1, what="the end of the mark")
 
-        cluster.run(first, f"ha resource ban postgresql {first}")
+        ban(cluster, first)
         client.await_writes()
-        cluster.run(first, f"ha resource ban postgresql {second} && ha resource clear postgresql {first}")
+        ban(cluster, second)
+        lift_bans(cluster, first)
         await_problem(cluster, first, f"{second} has committed without a replica")
         assert primaries(cluster) == []
-        cluster.run(first, "ha resource clear postgresql")
+        lift_bans(cluster, second)
         await_healthy(cluster)
         await_no_warning(cluster)
 
