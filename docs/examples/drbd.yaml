@@ -2,7 +2,7 @@
 resources:
   mirror:
     agent: ocf:linbit:drbd
-    params: {drbd_resource: files}
+    params: {drbd_resource: files, adjust_master_score: 0 0 1000 10000}
     promotable: {clone-max: 2, notify: true}
     operations:
       start: {timeout: 240s}

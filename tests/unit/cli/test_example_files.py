@@ -16,15 +16,18 @@ from tests.examples import FOLDER, configuration_of
 @pytest.mark.parametrize("name", sorted(path.stem for path in FOLDER.glob("*.yaml")))
 def test_examples_are_valid_except_for_missing_agents(name):
     findings = validate(etree.fromstring(configuration_of(name)), installed_catalog(Root.choose()))
-    # This machine may start vsftpd at boot, which the example for DRBD uses.
-    ignored = ("agent", "enabled-at-boot") if name == "drbd" else ("agent",)
+    # This machine may start vsftpd or the NFS server at boot.
+    ignored = ("agent", "enabled-at-boot") if name.startswith(("drbd", "nfs")) else ("agent",)
     assert [str(each) for each in findings if each.kind not in ignored] == []
 
 
-@pytest.mark.parametrize("name", ["drbd", "gfs2", "proxy"])
+PAGES = {"nfs-drbd": "drbd", "nfs-shared-disk": "nfs"}
+
+
+@pytest.mark.parametrize("name", ["gfs2", "proxy", *PAGES])
 def test_a_page_shows_its_example_file_unchanged(name):
     _comment, _, example = (FOLDER / f"{name}.yaml").read_text().partition("\n")
-    assert f"```yaml\n{example}```" in (FOLDER.parent / "howto" / f"{name}.md").read_text()
+    assert f"```yaml\n{example}```" in (FOLDER.parent / "howto" / f"{PAGES.get(name, name)}.md").read_text()
 
 
 def test_yaml_and_xml_web_page_differ_only_in_advised_timeouts():

@@ -218,7 +218,7 @@ def test_a_bundle_survives(idle, replicas):
 @pytest.mark.parametrize("path", sorted(FOLDER.glob("*.yaml")), ids=lambda path: path.stem)
 def test_no_recipe_has_a_warning_while_it_is_healthy(idle, path):
     recipe = yaml.safe_load(path.read_text())
-    nodes = recipe.get("nodes") or {name: {} for name in (PAIR if path.stem == "drbd" else NODES)}
+    nodes = recipe.get("nodes") or {name: {} for name in (PAIR if path.stem.endswith("drbd") else NODES)}
     cluster = idle(sections={"constraints": [], **recipe, "nodes": nodes})
     cluster.cib.set_ticket("main", "granted", True)
     forecast = cluster.settled().forecast()

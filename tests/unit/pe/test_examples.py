@@ -68,3 +68,27 @@ def test_drbd_is_promoted_after_its_release_and_before_the_mount(
     ))  # fmt: skip
     for first, then in pairwise([*release, "mirror_promote_0@n2", "disk_start_0@n2", "ftp_start_0@n2"]):
         assert decided.is_after(then, first), f"{then} does not wait for {first}"
+
+
+NFS_MEMBERS = ("nfs-disk", "nfs-clients", "nfs-server", "nfs-address")
+
+
+@pytest.mark.parametrize("example", ["nfs-shared-disk", "nfs-drbd"])
+def test_nfs_clients_reach_a_server_only_while_it_has_its_disk(example: str) -> None:
+    resources, constraints = sections_of(example)
+    has_mirror = example == "nfs-drbd"
+    mirror = [
+        {node: {"nfs-mirror": operation("nfs-mirror", last, node)}}
+        for node, last in (("n1", "promote"), ("n2", "start"))
+    ]
+    decided = plan(cib(
+        resources=resources, constraints=constraints + '<rsc_location id="move" rsc="nfs" node="n2" score="INFINITY"/>',
+        history=[*mirror * has_mirror, *(running(name, "n1") for name in NFS_MEMBERS)],
+        transient={node: {"master-nfs-mirror": "10000"} for node in ("n1", "n2")},
+    ))  # fmt: skip
+    for first, then in pairwise([
+        *(f"{name}_stop_0@n1" for name in reversed(NFS_MEMBERS)),
+        *["nfs-mirror_demote_0@n1", "nfs-mirror_promote_0@n2"] * has_mirror,
+        *(f"{name}_start_0@n2" for name in NFS_MEMBERS),
+    ]):  # fmt: skip
+        assert decided.is_after(then, first), f"{then} does not wait for {first}"

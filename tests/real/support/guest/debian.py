@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Makes a system for guests from the lab's images: Debian with the product's package, and with sbd or DRBD."""
+"""Makes a system for guests from the lab's images: Debian with the product's package, and with sbd or NFS and DRBD."""
 
 from __future__ import annotations
 
@@ -16,23 +16,42 @@ from tests.real.support.guest import machine
 
 DISK_SIZE = "3G"
 MAKE_DISK = 'mount -t overlay -o "ro,lowerdir=$1,redirect_dir=on" image "$2" && mke2fs -q -t ext4 -d "$2" "$3" "$4"'
+NFS_PACKAGES = ("nfs-kernel-server", "drbd-utils", "kmod", "psmisc", "udev")
+NFS_MODULES = ("nfsd", "nfsv4", "drbd")
+INSTALL_MODULES = "mkdir -p /lib/modules/{release} && cp /lab/*.ko /lib/modules/{release} && depmod {release}"
+LIGHTEN = """\
+systemctl mask nginx systemd-logind logd
+mkdir /etc/systemd/system-generators
+cd /lib/systemd/system-generators
+for name in systemd-*; do ln -s /dev/null /etc/systemd/system-generators/$name; done
+"""
+"""The generators make each reload of systemd slow under emulation. Those of NFS and of the product stay."""
 
 
 def with_sbd(folder: Path) -> machine.System:
-    return _build(folder, images.pacemaker, "sbd")
+    return _build(folder, lambda: images.with_packages(images.pacemaker(machine.DEBIAN), "sbd"))
 
 
-def with_drbd(folder: Path) -> machine.System:
-    return _build(folder, images.debian, "drbd-utils", "kmod", "psmisc", "vsftpd")
+def with_nfs(folder: Path) -> machine.System:
+    """Return a system with NFS and DRBD, whose kernel modules are loaded on demand as on any Debian."""
+
+    def image() -> Image:
+        (modules,) = (machine.debian_boot_files() / "lib/modules").iterdir()
+        files = {path.name: path.read_bytes() for path in machine.with_dependencies(modules, NFS_MODULES)}
+        script = f"{INSTALL_MODULES.format(release=modules.name)}\n{LIGHTEN}"
+        installed = images.with_packages(images.debian(machine.DEBIAN), *NFS_PACKAGES)
+        return installed.extended(f"nfs-modules{machine.DEBIAN}", script, files)
+
+    return _build(folder, image)
 
 
-def _build(folder: Path, base: Callable[[str], Image], *packages: str) -> machine.System:
+def _build(folder: Path, base: Callable[[], Image]) -> machine.System:
     """Build the system's disk in `folder`. Skip the test if it cannot be built or booted here."""
     if reason := images.why_not():
         pytest.skip(reason)
     if missing := [program for program in (machine.QEMU, "mke2fs") if shutil.which(program) is None]:
         pytest.skip(f"not installed: {', '.join(missing)}")
-    image = images.with_product(images.with_packages(base(machine.DEBIAN), *packages))
+    image = images.with_product(base())
     mount_point, disk = folder / "image", folder / "system.ext4"
     mount_point.mkdir()
     arguments = (image.lower_dirs, mount_point, disk, DISK_SIZE)

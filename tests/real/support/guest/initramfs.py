@@ -73,16 +73,26 @@ END
 for unit in {masked}; do ln -s /dev/null $root/run/systemd/system/$unit.service; done
 exec switch_root $root /lib/systemd/systemd --unit=script.service --show-status=no
 """
+WHOLE_BOOT = """\
+units=$root/run/systemd/system
+mkdir -p $units/multi-user.target.wants $units/systemd-udev-trigger.service.d
+printf '[Service]\\nExecStart=/bin/sh /run/script\\n' >$units/script.service
+ln -s ../script.service $units/multi-user.target.wants
+printf '[Service]\\nExecStart=\\nExecStart=udevadm trigger --action=add --subsystem-match=block\\n' \\
+    >$units/systemd-udev-trigger.service.d/disks.conf
+for unit in {masked}; do ln -s /dev/null $units/$unit.service; done
+exec switch_root $root /lib/systemd/systemd --unit=multi-user.target --show-status=no
+"""
 MASKED = (
-    "systemd-udevd", "systemd-tmpfiles-setup",
-    "systemd-udev-trigger", "systemd-udev-settle", "systemd-hwdb-update", "systemd-timesyncd",
-    "systemd-journal-catalog-update", "systemd-journal-flush", "systemd-random-seed", "systemd-pstore", "ldconfig",
+    "systemd-udev-settle", "systemd-hwdb-update", "systemd-timesyncd", "systemd-journal-catalog-update",
+    "systemd-random-seed", "systemd-pstore", "ldconfig",
 )  # fmt: skip
 """Units that are slow or irrelevant in a guest."""
+ONLY_IN_WHOLE_BOOT = ("systemd-udevd", "systemd-udev-trigger", "systemd-tmpfiles-setup", "systemd-journal-flush")
 
 NETWORK = """\
-ip addr add {address}/24 dev eth0
-ip link set eth0 up
+ip addr add {address}/24 dev eth{card}
+ip link set eth{card} up
 """
 
 
@@ -96,6 +106,8 @@ class Start:
 
     writable: bool = False
     systemd: bool = False
+    whole_boot: bool = False
+    """systemd also starts udev and the enabled services, and can reboot the guest."""
     network: str = ""
     own_disk: bool = False
     """The root is the last virtio disk instead of the host's files."""
@@ -113,10 +125,16 @@ def write(path: Path, busybox: Path, modules: Sequence[Path], script: str, start
         writable="true" if start.writable else "false",
         files=OWN_DISK if start.own_disk else HOST_FILES,
         network=start.network,
-        begin=SYSTEMD.format(masked=" ".join(MASKED)) if start.systemd else PLAIN,
+        begin=_begin(start),
     ).encode()
     files |= {f"modules/{module.name}": module.read_bytes() for module in modules}
     path.write_bytes(_archive(files))
+
+
+def _begin(start: Start) -> str:
+    if start.whole_boot:
+        return WHOLE_BOOT.format(masked=" ".join(MASKED))
+    return SYSTEMD.format(masked=" ".join(MASKED + ONLY_IN_WHOLE_BOOT)) if start.systemd else PLAIN
 
 
 def _load_command(module: Path, options: Sequence[str]) -> str:

@@ -7,6 +7,7 @@ import contextlib
 import functools
 import os
 import shutil
+import socket
 import subprocess
 import threading
 import time
@@ -17,7 +18,7 @@ from pathlib import Path
 import pytest
 
 from tests.lab.machines import images
-from tests.real.support.guest import initramfs
+from tests.real.support.guest import initramfs, monitor
 from tests.real.support.waiting import wait_for
 
 KERNEL_ENVIRONMENT = "HA_TEST_KERNEL"
@@ -43,7 +44,11 @@ MARK = "MARK "
 ADDRESS, HOST_ADDRESS = "10.0.2.15", "10.0.2.2"
 """The addresses of the guest and of this host's loopback, in QEMU's own network."""
 QEMU = "qemu-system-x86_64"
-KERNEL_OPTIONS = "console=ttyS0 quiet panic=-1 systemd.show_status=no no_timer_check mitigations=off cryptomgr.notests"
+KERNEL_OPTIONS = (
+    "console=ttyS0 quiet panic=-1 systemd.show_status=no no_timer_check mitigations=off cryptomgr.notests "
+    "norandmaps init_on_alloc=0"
+)
+"""With `norandmaps` a program has the same addresses in each run, so that the emulator translates it only once."""
 SLOW_CLOCK = ("-cpu", "qemu64", "-append", f"{KERNEL_OPTIONS} clocksource=tsc tsc=reliable tsc_early_khz=12000000")
 """QEMU's arguments for a guest whose clock runs about five times too slowly, so that its deadlines suit emulation.
 
@@ -58,22 +63,24 @@ CONSOLE_LINES = 150
 class Plan:
     """Describes a guest.
 
-    `drivers` are extra kernel modules; a watchdog driver also adds its device. For `writable` and `systemd`, see
-    `initramfs.Start`. `ports` are UDP ports forwarded from the host's loopback; None means no network.
+    `drivers` are extra kernel modules; a watchdog driver also adds its device. For `writable`, `systemd` and
+    `whole_boot`, see `initramfs.Start`. `ports` are UDP ports forwarded from the host's loopback; None means
+    no network.
     """
 
     drivers: tuple[str, ...] = ()
     writable: bool = False
     ports: tuple[int, ...] | None = None
     systemd: bool = False
+    whole_boot: bool = False
     memory_mb: int = 512
     timeout_s: int = TIMEOUT_S
     module_options: tuple[str, ...] = ()
     """As on a kernel's command line: `softdog.nowayout=1`."""
     qemu_arguments: tuple[str, ...] = ()
     """Appended to QEMU's command line, for example `shared_disk(path)`."""
-    address: str = ""
-    """The address of a network card that `qemu_arguments` adds."""
+    addresses: tuple[str, ...] = ()
+    """The addresses of the network cards that `qemu_arguments` adds."""
     system: System | None = None
     """What to boot instead of the host's files."""
 
@@ -93,6 +100,14 @@ def shared_disk(image: Path) -> tuple[str, ...]:
     return (
         "-drive", f"if=none,id=shared,format=raw,file.locking=off,file.filename={str(image).replace(',', ',,')}",
         "-device", "virtio-blk-pci,drive=shared,share-rw=on",
+    )  # fmt: skip
+
+
+def own_disk(image: Path) -> tuple[str, ...]:
+    """Return QEMU's arguments for a disk that starts as a copy of a raw image, and that no other guest sees."""
+    return (
+        "-drive", f"if=none,id=own,format=raw,snapshot=on,file={str(image).replace(',', ',,')}",
+        "-device", "virtio-blk-pci,drive=own",
     )  # fmt: skip
 
 
@@ -172,8 +187,8 @@ def _qemu_command(found: Parts, accel: str, memory_mb: int) -> list[str]:
 class Guest:
     """A running guest and its output. Times are seconds of the host's monotonic clock."""
 
-    def __init__(self, qemu: subprocess.Popen[bytes]) -> None:
-        self._qemu = qemu
+    def __init__(self, qemu: subprocess.Popen[bytes], control: monitor.Monitor) -> None:
+        self._qemu, self.monitor = qemu, control
         self.marks: list[tuple[float, str]] = []
         self.console: list[str] = []
         self.ended_at = 0.0
@@ -229,6 +244,14 @@ class Guest:
         self._qemu.terminate()  # `timeout` forwards the signal
         self.await_end()
 
+    def switch_off(self) -> None:
+        """Cut the power like `cut_power`, but keep the disks for `switch_on`. Needs `-action reboot=reset`."""
+        self.monitor.execute("stop")
+        self.monitor.execute("system_reset")
+
+    def switch_on(self) -> None:
+        self.monitor.execute("cont")
+
     def await_end(self) -> float:
         """Wait until the guest powers off or its watchdog resets it."""
         self._reader.join()
@@ -244,17 +267,18 @@ def running(folder: Path, script: str, plan: Plan) -> Iterator[Guest]:
         pytest.skip(str(missing))
     image = folder / "initramfs"
     networked = plan.ports is not None
-    address = ADDRESS if networked else plan.address
+    addresses = (ADDRESS,) if networked else plan.addresses
     for_root = DISK_MODULES if plan.system else MODULES
     wanted = (*for_root, *["overlay"] * plan.writable, *["virtio_net"] * networked, *plan.drivers)
     start = initramfs.Start(
         writable=plan.writable,
         systemd=plan.systemd,
-        network=initramfs.NETWORK.format(address=address) if address else "",
+        whole_boot=plan.whole_boot,
+        network="".join(initramfs.NETWORK.format(card=card, address=each) for card, each in enumerate(addresses)),
         own_disk=plan.system is not None,
         module_options=plan.module_options,
     )
-    initramfs.write(image, found.busybox, list(_with_dependencies(found.modules, wanted)), script, start)
+    initramfs.write(image, found.busybox, list(with_dependencies(found.modules, wanted)), script, start)
     command = [
         *_qemu_command(found, accelerator(found), plan.memory_mb), "-initrd", str(image),
         "-action", "watchdog=reset",
@@ -262,13 +286,17 @@ def running(folder: Path, script: str, plan: Plan) -> Iterator[Guest]:
         *(_network(plan.ports) if plan.ports is not None else []),
         *plan.qemu_arguments, *_root_device(plan.system),
     ]  # fmt: skip
-    with subprocess.Popen(
-        ["timeout", str(plan.timeout_s), *command],
-        stdin=subprocess.PIPE,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-    ) as qemu:
-        guest = Guest(qemu)
+    near, far = socket.socketpair()
+    with far:
+        qemu = subprocess.Popen(
+            ["timeout", str(plan.timeout_s), *command, *monitor.qemu_arguments(far.fileno())],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            pass_fds=[far.fileno()],
+        )
+    with qemu, contextlib.closing(monitor.Monitor(near)) as control:
+        guest = Guest(qemu, control)
         try:
             yield guest
         finally:
@@ -295,7 +323,7 @@ def _network(ports: tuple[int, ...]) -> list[str]:
     return ["-netdev", f"user,id=net,restrict=off{forwarded}", "-device", "virtio-net-pci,netdev=net,romfile="]
 
 
-def _with_dependencies(modules: Path, wanted: tuple[str, ...]) -> Iterator[Path]:
+def with_dependencies(modules: Path, wanted: tuple[str, ...]) -> Iterator[Path]:
     """Return the modules' files, each after its dependencies. Built-in modules have no file."""
     files = {path.name.partition(".ko")[0]: path for path in modules.rglob("*.ko")}
     seen: set[str] = set()
