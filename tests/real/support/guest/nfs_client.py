@@ -67,7 +67,7 @@ class Client:
     def __init__(self, guests: group.Group, address: str) -> None:
         self._guests = guests
         # With another minor version, the server takes the second mount for another client.
-        self._run(f"mount -t nfs -o vers=4.1,hard,timeo=20,nosharecache {address}:/srv/nfs/share /media")
+        self._run(f"mount -t nfs -o vers=4.1,hard,nosharecache {address}:/srv/nfs/share /media")
         self._run("cd /run; touch errors pauses written refused")
         self._writer = self._start("writer", WRITER)
         self._await_more("written")
