@@ -12,6 +12,7 @@ from collections.abc import Collection, Iterable
 from lxml import etree
 from lxml.etree import _Element as Element
 
+from ha.cib.language.drbd_bans import drbd_bans_in
 from ha.cib.language.ids import derive_id
 from ha.cib.language.options import ClusterOptions
 from ha.cib.language.survivor import set_quorum
@@ -55,11 +56,12 @@ def by_configuration(baseline: Baseline, lost: str) -> bytes:
     """Return a CIB in which the node is gone, and only the configured places restrict where resources run.
 
     It starts from nothing, so nothing has failed. It has quorum and unlimited capacity, resources need not stay apart,
-    and no rule depends on an attribute that an agent sets. What does not run in it is bound to the lost node.
+    DRBD bans no node, and no rule depends on an attribute that an agent sets. What does not run in it is bound to the
+    lost node.
     """
     cib = EditedCib(baseline.cib)
     _ignore_rules_on(cib, {each.get("name", "") for each in cib.root.iterfind(_TRANSIENT)})
-    _remove(cib.status.findall("node_state"))
+    _remove((*cib.status.findall("node_state"), *drbd_bans_in(cib.root)))
     for name in baseline.nodes:
         cib.set_node(name, up=name != lost)
     if lost in baseline.remote_nodes:

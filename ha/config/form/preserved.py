@@ -6,6 +6,7 @@ from __future__ import annotations
 from lxml import etree
 
 from ha.cib.language.acceptances import is_acceptance
+from ha.cib.language.drbd_bans import DRBD_BAN_PREFIX
 from ha.cib.language.options import REFRESH_STAMP, ClusterOptions
 
 _STAMPS = frozenset((ClusterOptions.dc_version.name, ClusterOptions.cluster_infrastructure.name, REFRESH_STAMP))
@@ -20,7 +21,7 @@ _OPTIONS = {
 _NODE_ATTRIBUTES = ("standby", "maintenance")
 _META_ATTRIBUTES = ("target-role", "maintenance")
 _PROMOTION_SCORE_PREFIX = "master-"
-_CONSTRAINT_PREFIXES = ("cli-prefer-", "cli-ban-", "drbd-fence-by-")
+_CONSTRAINT_PREFIXES = ("cli-prefer-", "cli-ban-", DRBD_BAN_PREFIX)
 """Moves, bans, and the constraints with which DRBD keeps outdated data from being promoted."""
 
 

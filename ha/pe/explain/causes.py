@@ -13,6 +13,7 @@ from collections.abc import Iterator, Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ha.cib.language.drbd_bans import drbd_bans_in, holders_of_current_data
 from ha.cib.language.history import NOT_INSTALLED, Execution
 from ha.cib.language.scores import INFINITY
 from ha.pe.core.placement.node_scores import NODE_STATE
@@ -220,6 +221,12 @@ def _not_promoted(judged: Judgement, part: Resource) -> Iterator[Cause]:
     if part.meta.get("target-role", "").lower() in ("unpromoted", "slave"):
         text = f"{name} is not promoted: its target-role is Unpromoted"
         yield Cause(text, f"ha resource start {name}", "target-role", (name,))
+        return
+    for ban in (each for each in drbd_bans_in(judged.cluster.document.root) if each.get("rsc") == name):
+        holders = ", ".join(holders_of_current_data(ban))
+        text = f"DRBD lets {name} be promoted only on {holders}, because the other disks may lack writes"
+        remedy = f"make sure that {holders} runs and DRBD is connected, and wait for the resync: drbdadm status"
+        yield Cause(text, remedy, "replica-outdated", (name,))
         return
     text = f"no instance of {name} is promoted: none has a promotion score that allows it"
     remedy = "the agent sets these scores: see `crm_mon -1A`, and its messages in: ha log show"

@@ -81,6 +81,22 @@ def test_an_unfit_replica_gives_one_warning_for_all_that_follow_it(idle):
     assert cluster.set("n2", "master-db", "5").warnings() == {}
 
 
+@pytest.mark.parametrize("score", ["1000", None], ids=["disconnected", "resyncing"])
+def test_a_ban_by_the_handler_of_drbd_is_no_exemption(idle, score):
+    rule = {
+        "role": "Promoted",
+        "score": "-INFINITY",
+        "all": [{"attribute": "#uname", "operation": "ne", "value": "n1"}],
+    }
+    handlers = {"location": {"id": "drbd-fence-by-handler-r0-db-clone", "resource": "db", "rule": rule}}
+    cluster = idle(resources=REPLICATED["resources"], constraints=[*REPLICATED["constraints"], handlers])
+    assert cluster.set("n2", "master-db", score).warnings() == {
+        "no-failover:db-clone": "if n1 fails, db-clone, web stay down: DRBD lets db-clone be promoted only on n1, "
+        "because the other disks may lack writes; make sure that n1 runs and DRBD is connected, and wait for the "
+        "resync: drbdadm status"
+    }
+
+
 def test_an_absent_promotion_score_is_unknown(idle):
     forecast = idle(**REPLICATED).set("n2", "master-db", None).forecast()
     assert forecast.warnings == ()
