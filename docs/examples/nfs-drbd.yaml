@@ -19,7 +19,7 @@ resources:
           preflight: {same: [/etc/exports, /etc/nfs.conf.d, /etc/systemd/system/nfs-server.service.d]}
       - nfs-address:
           agent: IPaddr2
-          params: {ip: 192.0.2.130, cidr_netmask: 24}
+          params: {ip: 192.0.2.140, cidr_netmask: 24}
           requires-link: auto
 
 constraints:

@@ -19,7 +19,7 @@ from tests.real.support.recipes import Reader, section
 
 NODES = ("n1", "n2")
 SERVICE_CARD, REPLICATION_CARD = 0, 1
-ADDRESS = f"{group.NETWORKS[SERVICE_CARD]}130"
+ADDRESS = f"{group.NETWORKS[SERVICE_CARD]}140"
 EARLIER = "earlier"
 """A resource that the cluster has before the recipe."""
 DISK_BYTES = 96 << 20
