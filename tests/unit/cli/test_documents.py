@@ -28,9 +28,9 @@ BLOCKS = all_blocks()
 COMMANDS = commands()
 SERVERS_OWN = {
     "conninfo", "galera.cnf", "haproxy", "libvirtd.conf", "machine.xml", "my.cnf", "nginx", "redis.conf", "sql",
-    "vsftpd.conf",
+    "vsftpd.conf", "drbd.conf", "exports", "nfs.conf", "systemd",
 }  # fmt: skip
-"""Used on lab hosts by the tests of the recipes, in tests/peers/manual and tests/machines."""
+"""Used by the tests of the recipes, in tests/peers/manual, tests/machines and tests/guests."""
 ANSIBLES_OWN = {"ini", "yml"}
 """An inventory and a playbook, which tests/machines/test_ansible.py runs."""
 PARSED = {"xml", "yaml", "ha.cf", "authkeys"}

@@ -146,7 +146,9 @@ def running(folder: Path) -> Iterator[Cluster]:
         disk.write_bytes(bytes(DISK_BYTES))
     arguments = (*machine.shared_disk(shared), *machine.own_disk(own), "-action", "reboot=reset", *machine.SLOW_CLOCK)
     plans = dict.fromkeys(NODES, machine.Plan(whole_boot=True, memory_mb=1024, system=system, qemu_arguments=arguments))
-    plans[nfs_client.GUEST] = machine.Plan(drivers=("nfsv4",), memory_mb=256, system=system, qemu_arguments=machine.SLOW_CLOCK)
+    plans[nfs_client.GUEST] = machine.Plan(
+        drivers=("nfsv4",), memory_mb=256, system=system, qemu_arguments=machine.SLOW_CLOCK
+    )
     with group.running_each(folder, plans, with_eth1=NODES) as guests:
         cluster = Cluster(guests)
         try:
