@@ -248,11 +248,12 @@ def set_values(
     configuration = proposer.configuration()
     if operations or monitor is not None:
         change_operations(configuration, _only_primitive(editor, name), operations or {}, monitor, proposer.catalog)
-    if monitor is None and not sets_interval(operations or {}):
-        shorten_for_new_check(proposer.before, configuration, name, proposer.catalog)
+    has_interval = monitor is not None or sets_interval(operations or {})
+    shortened = [] if has_interval else shorten_for_new_check(proposer.before, configuration, name, proposer.catalog)
     if "target-role" in (meta or {}):
         _release_enabled(configuration, editor, [name])
-    return proposer.propose(configuration=configuration, check=True)
+    proposal = proposer.propose(configuration=configuration, check=True)
+    return replace(proposal, warnings=(*proposal.warnings, *shortened))
 
 
 def _only_primitive(editor: Editor, name: str) -> str:

@@ -17,30 +17,39 @@ from ha.config.form.check_intervals import shortened, stored_check
 from ha.config.form.resources import FENCE_CLASS
 
 
-def shorten_for_new_check(before: Element, configuration: Element, name: str, catalog: Catalog) -> None:
-    """Change `configuration` in place, if its primitive `name` has a check that it lacks in `before`."""
+def shorten_for_new_check(before: Element, configuration: Element, name: str, catalog: Catalog) -> list[str]:
+    """Change `configuration` in place, if its primitive `name` has a check that it lacks in `before`.
+
+    Return a warning for each monitor that is changed or added, because the operator has not asked for that.
+    """
     definitions = _definitions(configuration, name)
     check = stored_check(definitions)
     if check is None or stored_check(_definitions(before, name)) or definitions[-1].get("class") == FENCE_CLASS:
-        return
+        return []
     try:
         operations = Operations(configuration, definitions[0])
     except SharedOperations:
-        return  # the intervals belong to other resources too
+        return []  # the intervals belong to other resources too
     advice = _advised_monitors(definitions[-1], catalog)
     present = [each for each in (*operations.own(), *operations.inherited()) if each.get("name") == "monitor"]
     if not present:
         operations.add(advice[0])
     advised_ms = {(role_of(each), interval_of(each)) for each in advice}
     if present and not any((role_of(each), interval_of(each)) in advised_ms for each in present):
-        return
+        return []
     monitors = sorted(operations.named("monitor"), key=lambda each: role_of(each) != "unpromoted")
     advised = [each for each in monitors if (role_of(each), interval_of(each)) in advised_ms]
     intervals = shortened(_intervals(advised), _intervals(monitors), check)
+    changes = []
     for monitor, interval in zip(advised, intervals, strict=True):
+        if not present:
+            changes.append(f"adds a monitor with the interval {interval}")
+        elif interval != monitor.get("interval"):
+            changes.append(f"shortens the monitor's interval from {monitor.get('interval')} to {interval}")
         monitor.set("interval", interval)
     if fence_guard.is_guarded(operations.primitive):
         fence_guard.add(configuration, operations.primitive)  # so that it covers a new monitor
+    return [f"resource {name}: the new check {change}" for change in changes]
 
 
 def _definitions(root: Element, name: str) -> list[Element]:

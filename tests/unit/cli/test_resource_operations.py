@@ -60,16 +60,18 @@ def test_tolerate_timeouts_is_a_key_of_an_operation(file):
 ])  # fmt: skip
 def test_a_new_check_shortens_only_an_advised_interval(file, created, changed, intervals):
     ha(f"resource create x Dummy {created}")
-    ha(f"resource set x --meta check-tcp=127.0.0.1:2 {changed}")
+    before = operations(file)
+    output = ha(f"resource set x --meta check-tcp=127.0.0.1:2 {changed}")
     assert [op["interval"] for op in operations(file) if op["name"] == "monitor"] == intervals
+    assert (f"shortens the monitor's interval from 10s to {intervals[0]}" in output) == (operations(file) != before)
 
 
 def test_a_new_check_brings_a_monitor_and_leaves_a_template_alone(file):
     apply(
         file, "resources: {t: {is-template: true, agent: Dummy}, x: {template: t}, y: {agent: Dummy, operations: []}}"
     )
-    for name in "xy":
-        ha(f"resource set {name} --meta check-tcp=127.0.0.1:1")
+    for name, warning in (("x", "from 10s to 4s"), ("y", "adds a monitor with the interval 4s")):
+        assert warning in ha(f"resource set {name} --meta check-tcp=127.0.0.1:1")
     assert [operations(file, name)[0]["interval"] for name in "txy"] == ["10s", "4s", "4s"]
 
 
