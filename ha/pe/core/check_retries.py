@@ -8,10 +8,11 @@ Rule. A *check ban* is a reached migration-threshold that the latest failure on 
 failed in it and on-fail is the default. The bans stay while the resource has another node. Otherwise that one failure
 is taken off the fail count after a pause, and the next run places the resource as usual.
 
-* A node on which a required link is down counts as no node, also for what would have to move along.
+* A node on which a required link is down counts as no node, also for what would have to move along. Their bans are
+  lifted only on the nodes on which that link is up.
 * The pause doubles with the failures in a row, which lrmd counts. So it does not depend on the DC.
-* A retry that may disturb running resources has a longer limit for its pause. That is one on another node than that of
-  a resource which would have to follow, and one of a clone that runs elsewhere.
+* A retry that may disturb running resources has a longer limit for its pause. That is one for which a colocation would
+  move another resource, and one of a clone that runs elsewhere.
 * The failure stays in the history. It shows the reason, and lets a later DC repeat a lift that attrd has not received.
 """
 
@@ -25,8 +26,8 @@ from ha.cib.language.history import LAST_FAILURE, LOWERS_TO, OF_INTERVAL, OF_OPE
 from ha.cib.language.values import integer
 from ha.pe.core.configuration.operations import find_operation, operation_meta, reaction
 from ha.pe.core.configuration.resources import is_disabled
-from ha.pe.core.constraints.colocation import this_with_colocations
-from ha.pe.core.placement.required_links import colocated_with, stranded
+from ha.pe.core.constraints.colocation import this_with_colocations, with_this_colocations
+from ha.pe.core.placement.required_links import colocated_with, has_steady_link, stranded
 from ha.pe.core.status.failcounts import (
     clear_fail_count,
     fail_count,
@@ -80,11 +81,24 @@ def planned_retries(cluster: Cluster) -> list[Retry]:
     nodes = [node for node in cluster.nodes if has_fail_counts(node) and available(node)]
     if not nodes or cluster.stop_all:
         return []
-    without_link = {part.xml_id for part, _, _ in stranded(cluster)}
-    must_move = colocated_with(cluster, without_link) if without_link else set()
-    parts = (part for part in primitives(cluster.resources) if part.assigned is None or part.xml_id in must_move)
-    homeless = {_history_name(part): part for part in parts if _is_wanted(part)}
-    return [retry for part in homeless.values() for retry in _retries_of(part, nodes)]
+    refuges = _refuges(cluster, nodes)
+    needed: dict[str, tuple[Resource, list[Node]]] = {}
+    for part in primitives(cluster.resources):
+        if part.assigned is None and _is_wanted(part):
+            needed[_history_name(part)] = part, nodes
+        elif part.xml_id in refuges and _is_wanted(part):
+            needed.setdefault(_history_name(part), (part, refuges[part.xml_id]))
+    return [retry for part, candidates in needed.values() for retry in _retries_of(part, candidates)]
+
+
+def _refuges(cluster: Cluster, nodes: list[Node]) -> dict[str, list[Node]]:
+    """Return the nodes with a carrier for each primitive that is left without one, or would have to move along."""
+    parts = [part for part, _, _ in stranded(cluster)]
+    refuges: dict[str, list[Node]] = {}
+    for node in nodes if parts else ():
+        for name in colocated_with(cluster, {part.xml_id for part in parts if has_steady_link(part, node)}):
+            refuges.setdefault(name, []).append(node)
+    return refuges
 
 
 def check_ban(resource: Resource, node: Node) -> CheckBan | None:
@@ -129,13 +143,21 @@ def _may_disturb(resource: Resource, node: Node) -> bool:
     """Return True if a start on this node can move a running resource, or restart one that is ordered after a clone."""
     if resource.top.is_clone and any(_is_serving(each) for each in primitives([resource.top])):
         return True
-    for colocation in this_with_colocations(resource):
-        any_role = colocation.primary_role is not Role.PROMOTED
-        parts = (each for each in primitives([colocation.primary]) if any_role or each.next_role is Role.PROMOTED)
-        places = [each.assigned.node for each in parts if each.assigned is not None]
-        if colocation.score >= scores.INFINITY and places and node not in places:
+    for other, role, score in _partners(resource):
+        parts = (each for each in primitives([other]) if role is not Role.PROMOTED or each.next_role is Role.PROMOTED)
+        places = [each.assigned.node for each in parts if each.assigned is not None and abs(score) >= each.stickiness]
+        if places and (node in places if score < 0 else node not in places):
             return True
     return False
+
+
+def _partners(resource: Resource) -> Iterator[tuple[Resource, Role, int]]:
+    """Yield the other side, its role and the score of each colocation of the resource, or of what starts with it."""
+    for each in this_with_colocations(resource):
+        yield each.primary, each.primary_role, each.score
+    for part in primitives([resource.top]):
+        for each in with_this_colocations(part) if part.assigned is None else ():
+            yield each.dependent, each.dependent_role, each.score
 
 
 def _is_serving(instance: Resource) -> bool:

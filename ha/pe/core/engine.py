@@ -11,7 +11,7 @@ from ha.pe.core.reading import DeepWalks, read
 from ha.pe.core.stages import decide
 from ha.pe.model.action import ADDED_TO_GRAPH
 from ha.pe.model.cluster import Cluster
-from ha.pe.model.links import lacks_a_carrier
+from ha.pe.model.links import has_unsteady_link
 from ha.pe.model.reporter import Reporter
 
 _TOO_DEEP = "a chain of constraints is too long to evaluate"
@@ -65,7 +65,7 @@ def _link_bans(cluster: Cluster) -> list[Ban]:
         decide(copy, bans)
         return copy
 
-    return link_bans(trial) if lacks_a_carrier(cluster) else []
+    return link_bans(trial) if has_unsteady_link(cluster) else []
 
 
 def schedule(cib: bytes | Element, now_s: int, reporter: Reporter | None = None) -> Decision:

@@ -25,7 +25,7 @@ from ha.pe.incremental.stable_placements import relevant_nodes_of, unprobed_node
 from ha.pe.model.action import ADDED_TO_GRAPH, OPTIONAL
 from ha.pe.model.assignment_counts import CountChanges
 from ha.pe.model.cluster import Action, Cluster, Resource
-from ha.pe.model.links import lacks_a_carrier
+from ha.pe.model.links import has_unsteady_link
 from ha.pe.model.relevant_attributes import PER_RESOURCE, attributes_named
 
 RESOURCE_REFERENCES = ("rsc", "with-rsc", "first", "then")
@@ -262,7 +262,7 @@ def is_separable(cluster: Cluster) -> bool:
         or cluster.shutdown_lock
         or (cluster.options.enforce_ticket_expiry and bool(cluster.tickets))  # time alone changes their state
         or cluster.placement_strategy != "default"
-        or lacks_a_carrier(cluster)
+        or has_unsteady_link(cluster)
         or any(node.pending or node.score > 0 for node in cluster.nodes)
         or (any(node.unclean for node in cluster.nodes) and not _is_fencing_independent(cluster))
         or any(resource.removed and not _is_simply_removed(resource) for resource in cluster.resources)

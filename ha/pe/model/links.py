@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from functools import lru_cache
 
-from ha.cib.language.required_links import CARRIERS, Link, read_links
+from ha.cib.language.required_links import CARRIERS, Link, State, read_links
 from ha.pe.model.cluster import Cluster, Node
 
 _read_links = lru_cache(maxsize=64)(read_links)
@@ -16,6 +16,6 @@ def links_of(node: Node) -> dict[str, Link]:
     return _read_links(node.attributes.get(CARRIERS, "") if node.online else "")
 
 
-def lacks_a_carrier(cluster: Cluster) -> bool:
-    """Return True if any node reports a link without a carrier. Otherwise requires-link changes no placement."""
-    return any(not link.state.has_carrier for node in cluster.nodes for link in links_of(node).values())
+def has_unsteady_link(cluster: Cluster) -> bool:
+    """Return True if any node reports a link that is not UP. Otherwise requires-link changes no placement."""
+    return any(link.state is not State.UP for node in cluster.nodes for link in links_of(node).values())

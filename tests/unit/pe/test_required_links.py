@@ -102,8 +102,18 @@ def test_the_resource_takes_along_what_runs_with_it(resources, constraints):
 
 def test_a_preference_does_not_bring_the_resource_to_a_node_without_a_carrier():
     vip, preference = primitive("vip", meta={"requires-link": "eth0"}), location("vip", "n2", "INFINITY")
-    found = [places(cluster((UP, state, UP), vip, preference))["vip"] for state in (DOWN, "lost", UP)]
-    assert found == ["n1", "n1", "n2"]
+    found = [places(cluster((UP, state, UP), vip, preference))["vip"] for state in (DOWN, "lost", "returned", UP)]
+    assert found == ["n1", "n1", "n1", "n2"]
+
+
+@pytest.mark.parametrize("more", [
+    {"states": (DOWN, "returned", "")}, {"on": ""}, {"attributes": {"n1": {"standby": "on"}}},
+    {"attributes": {node: {"fail-count-vip#start_0": "INFINITY"} for node in ("n1", "n3")}},
+])  # fmt: skip
+def test_a_resource_that_cannot_stay_takes_its_preferred_node_as_soon_as_the_carrier_returns(more):
+    vip, preference = primitive("vip", meta={"requires-link": "eth0"}), location("vip", "n2", "100")
+    text = cluster(**{"states": (UP, "returned", UP), **more}, resources=vip, constraints=preference)
+    assert places(text) == {"vip": "n2"}
 
 
 @pytest.mark.parametrize(("states", "node"), [
@@ -160,6 +170,7 @@ def database(states, scores, meta=None):
     ((DOWN, UP, UP), ("1000", "-INFINITY", ""), "n1"), ((DOWN, DOWN, UP), ("1000", "900", "-1"), "n1"),
     ((DOWN, DOWN, DOWN), ("1000", "900", "900"), "n1"), (("lost", UP, UP), ("1000", "900", "900"), "n1"),
     ((DOWN, DOWN, DOWN), ("5", "900", "900"), "n1"), ((UP, DOWN, DOWN), ("5", "900", "900"), "n1"),
+    ((UP, "returned", DOWN), ("5", "900", "900"), "n1"),
 ])  # fmt: skip
 def test_a_database_switches_over_only_to_a_replica_that_has_a_carrier_and_can_be_promoted(states, scores, node, meta):
     text = database(states, scores, meta)
@@ -190,7 +201,7 @@ def test_the_number_of_trials_does_not_grow_with_the_resources(monkeypatch):
     monkeypatch.setattr(engine, "decide", lambda *arguments: runs.append(decide(*arguments)))
     resources = "".join(primitive(f"vip{number}", meta={"requires-link": "eth0"}) for number in range(20))
     assert set(places(cluster((DOWN, UP, DOWN), resources)).values()) == {"n2"} and len(runs) == 3
-    places(cluster((UP, UP, "returned"), resources))
+    places(cluster((UP, UP, UP), resources))
     assert len(runs) == 4
 
 
@@ -202,6 +213,17 @@ def test_the_incremental_scheduler_moves_the_resource_when_a_node_with_a_carrier
     pair = root.find(".//nvpair[@name='standby']")
     pair.set("value", "off")
     scheduler.touch([root.find("status/node_state[@id='n2']")], [pair])
+    assert b"vip_stop_0" in scheduler.schedule(NOW).graph_xml
+
+
+def test_the_incremental_scheduler_notices_the_loss_of_a_carrier():
+    others = "".join(primitive(f"r{number}", meta=STICKY) for number in range(6))
+    root = etree.fromstring(cluster((UP, UP, UP), VIP + others))
+    scheduler = IncrementalScheduler(root)
+    assert b"vip_stop_0" not in scheduler.schedule(NOW).graph_xml
+    pair = root.find(".//nvpair[@name='#carriers']")
+    pair.set("value", f"eth0/{DOWN}/eth0")
+    scheduler.touch([root.find("status/node_state[@id='n1']")], [pair])
     assert b"vip_stop_0" in scheduler.schedule(NOW).graph_xml
 
 

@@ -21,7 +21,7 @@ from ha.pe.core.constraints.colocation import has_influence, this_with_colocatio
 from ha.pe.core.constraints.location import new_location
 from ha.pe.model.action import OPTIONAL, RUNNABLE
 from ha.pe.model.cluster import Cluster, Node, Resource
-from ha.pe.model.links import lacks_a_carrier, links_of
+from ha.pe.model.links import has_unsteady_link, links_of
 from ha.pe.model.node import available
 from ha.pe.model.parts import primitives
 from ha.pe.model.roles import Role
@@ -53,6 +53,11 @@ def link_on(resource: Resource, node: Node) -> tuple[str, Link | None]:
     return target, links_of(node).get(target)
 
 
+def has_steady_link(part: Resource, node: Node) -> bool:
+    link = link_on(part, node)[1]
+    return link is not None and link.state is State.UP
+
+
 def needs_link_now(part: Resource, node: Node) -> bool:
     """Return True if the primitive is serving on the node, so that leaving it would interrupt its clients."""
     return node in part.active and (part.orig_role is Role.PROMOTED or not part.top.promotable)
@@ -60,7 +65,7 @@ def needs_link_now(part: Resource, node: Node) -> bool:
 
 def stranded(cluster: Cluster) -> Iterator[tuple[Resource, Node, str]]:
     """Yield each primitive that a scheduled cluster leaves on a link that is down, with its node and the reason."""
-    for part, node in _placed(cluster) if lacks_a_carrier(cluster) else ():
+    for part, node in _placed(cluster) if has_unsteady_link(cluster) else ():
         target, link = link_on(part, node)
         if _serves(part) and link is not None and link.state.is_down:
             yield part, node, link_in_words(target, link)
@@ -144,7 +149,8 @@ def _attempts_of(part: Resource, homes: set[Node], chosen: set[Node]) -> list[_A
     """Return the attempts for a primitive that serves on `homes`, and that would go to `chosen` without bans.
 
     A resource that is well placed gets bans too, since another may take it along. Any other first seeks a node that
-    reports a carrier. Failing that, it is at least kept from leaving its home for a node without one.
+    reports a carrier. Failing that, it is at least kept from leaving its home for a node without one. A preference does
+    not take it from a good home to a carrier that has only just returned, because that link may be flapping.
     """
     links = {node: link_on(part, node) for node in part.cluster.nodes if node.online and not node.is_bundle_node}
     bad = [node for node, (_, link) in links.items() if _is_bad(link, is_home=node in homes)]
@@ -155,7 +161,11 @@ def _attempts_of(part: Resource, homes: set[Node], chosen: set[Node]) -> list[_A
         return [Ban(resource, node.id, role, causes[node]) for node in nodes for resource, role in subjects]
 
     if chosen.isdisjoint(bad):
-        return [_Attempt(bans_on(bad))]
+        returned = [node for node, (_, link) in links.items() if link is not None and link.state is State.RETURNED]
+        early = [node for node in returned if node not in homes]
+        if chosen.isdisjoint(early) or not any(available(node) and node not in bad for node in homes):
+            return [_Attempt(bans_on(bad))]
+        return [_Attempt(bans_on(bad + early), True), _Attempt(bans_on(bad))]
     can_stay = any(available(node) for node in homes)
     better = (State.UP,) if can_stay else (State.UP, State.RETURNED)
     doubtful = [
