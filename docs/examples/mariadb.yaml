@@ -9,7 +9,7 @@ resources:
     operations:
       start: {timeout: 300s}
       stop: {timeout: 120s}
-      promote: {timeout: 300s}
+      promote: {timeout: 3600s}  # a replica first applies all that it has received
       demote: {timeout: 30s}
       monitor:
         - {role: Promoted, interval: 3s, timeout: 60s}

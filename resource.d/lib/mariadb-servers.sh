@@ -119,18 +119,22 @@ follow() {
 }
 
 has_applied_or_stopped() {
-	inspect "$node" || return 0
-	holds "$applied,$logged" "$1" || [ "$applying" != Yes ] || is_stuck
+	inspect "$server" || return 0
+	holds "$applied,$logged" "$1" || [ "$applying" != Yes ] || is_stuck ||
+		{ [ "$receiving" = Connecting ] && [ "$receive_error" != 0 ]; }
 }
 
-# Wait at most $1 seconds until this node's server has applied the GTIDs $2.
+# Wait at most $1 seconds until the server that was inspected last has applied the GTIDs $2.
 apply() {
 	holds "$applied,$logged" "$2" || await "$1" has_applied_or_stopped "$2"
 	holds "$applied,$logged" "$2"
 }
 
+# Sets `server_pid`. After a crash, the pid may belong to another program.
 is_running() {
-	read -r server_pid 2>/dev/null <"$OCF_RESKEY_pid" && [ -d "/proc/$server_pid" ]
+	local name
+	{ read -r server_pid <"$OCF_RESKEY_pid" && read -r name <"/proc/$server_pid/comm"; } 2>/dev/null &&
+		{ is_among "$name" 'mariadbd mysqld' || [ "$name" = "$(printf %.15s "${OCF_RESKEY_binary##*/}")" ]; }
 }
 
 is_gone() {

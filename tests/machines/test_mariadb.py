@@ -168,16 +168,18 @@ def test_replication_is_cut_before_the_primary_is_lost() -> None:
     with database() as cluster, losing_no_write(cluster) as client:
         # The successor lacks writes, the other replica has not applied them, and the last commits have reached neither.
         primary, behind, ahead = roles(cluster)
-        cut_replication(cluster, primary, behind)
         stop_applying(cluster, ahead)
+        client.await_writes()
+        cut_replication(cluster, primary, behind)
         await_problem(cluster, primary, f"cannot log in to the primary on {primary}")
         client.await_writes()
         cut_replication(cluster, primary, ahead)
         assert_commits_wait(cluster, client, primary)
         cluster.run(ahead, f"ha resource ban mariadb {ahead} --promoted")
         lose(cluster, primary)
-        source = "SHOW SLAVE STATUS"
-        wait_until(lambda: f"\t{ahead}\t" in query(cluster, behind, source), TIMEOUT_S, every=1, what="a catch-up")
+        is_promoting = ["pgrep", "--full", "MariaDBReplication promote"]
+        wait_until(lambda: cluster[behind].run(is_promoting, check=False).stdout, TIMEOUT_S, every=1, what="a promote")
+        wait_until(lambda: "\tNo\tYes\t" in query(cluster, ahead, "SHOW SLAVE STATUS"), TIMEOUT_S, every=1)
         assert primaries(cluster) == []
         cluster.run(ahead, "systemctl stop lock")
         client.await_writes()
@@ -255,6 +257,8 @@ def test_no_server_is_promoted_that_may_lack_a_write() -> None:
         assert_no_promotion_without(cluster, replicas[0], primary)
         for name in replicas:
             recipe.reader(cluster).follow(between(LOSSES, SETTINGS), on=name)
+        successor = wait_until(lambda: primaries(cluster), TIMEOUT_S, every=1, what="a primary")[0]
+        query(cluster, successor, "DELETE FROM shop.numbers")
         with writing(cluster.machines.network, recipe.service(), WRITE_EVERY_S):
             power_on(cluster, primary)
 
@@ -269,6 +273,7 @@ def test_a_broken_replica_is_reported_and_copied_again() -> None:
         cluster.run(primary, "chmod -x /usr/bin/mariadb-backup")
         assert "is unchanged" in cluster[broken].run("ha-mariadb copy", check=False).stderr
         cluster.run(primary, "chmod +x /usr/bin/mariadb-backup")
+        assert not cluster[broken].path("/var/lib/mysql.copy").exists()
         recipe.reader(cluster).follow(between(RETURN, LOSSES), on=broken)
         cluster.run(broken, "test -d /var/lib/mysql.old-*/only_here && test ! -e /var/lib/mysql/only_here")
         assert await_healthy(cluster) == primary

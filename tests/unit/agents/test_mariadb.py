@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 from pathlib import Path
 
@@ -96,6 +97,8 @@ def test_invalid_parameters_are_named(tmp_path: Path, parameters: dict[str, str]
 def test_a_probe_without_a_server_needs_no_program(tmp_path: Path) -> None:
     agent = Agent(tmp_path, "ocf/heartbeat", "MariaDBReplication", pid=str(tmp_path / "pid"), client_binary="none")
     assert agent("monitor") == 7
+    (tmp_path / "pid").write_text(f"{os.getpid()}\n")
+    assert agent("monitor") == 7, "the pid belongs to another program"
 
 
 @pytest.mark.parametrize(
