@@ -17,7 +17,7 @@ from ha.postgresql.replica import Replica, check_settings
 from ha.postgresql.server import FOREVER_S, SOCKETS, NotInstalled, Server, node_names
 
 SUCCESS, FAILED, INVALID, NOT_INSTALLED, NOT_RUNNING, PROMOTED, DEGRADED, DEGRADED_PROMOTED = 0, 1, 2, 5, 7, 8, 190, 191
-SETUP = "run on the primary's node: ha-postgresql setup {node}"
+SETUP = "on the node with the data, run ha-postgresql setup for the unprepared others, and then ha resource cleanup"
 GRACE_S = 25
 """How long a replica may be without WAL before its monitor reports that. A failover must not count."""
 CATCH_UP_TIMEOUT_S = 15
@@ -49,11 +49,14 @@ class Agent:
     def _notified(self, name: str) -> set[str]:
         return set(self._environment.get(f"OCF_RESKEY_CRM_meta_notify_{name}_uname", "").split())
 
+    def _check_prepared(self) -> None:
+        if not self._server.role_file.exists():
+            raise NotInstalled("the server is not prepared", SETUP)
+
     def _check_node(self) -> None:
         if self._cluster.node not in self._cluster.nodes or not self._cluster.others:
             raise NotInstalled(f"node_list must name {self._cluster.node} and at least one other node")
-        if not self._server.role_file.exists():
-            raise NotInstalled("the server is not prepared", SETUP.format(node=self._cluster.node))
+        self._check_prepared()
         if not _stock_agent(self._environment).exists():
             raise NotInstalled("the agent pgsql is not installed", "install the package resource-agents")
 
@@ -83,6 +86,7 @@ class Agent:
     def monitor(self) -> int:
         if not self._server.pid():
             return NOT_RUNNING
+        self._check_prepared()  # Debian starts an empty server after the installation, which looks like a primary.
         if link := self._environment.get("HA_PIDFILE"):
             Path(link).unlink(missing_ok=True)
             Path(link).symlink_to(self._server.pid_file)

@@ -68,6 +68,8 @@ def prepare(server: Server, password: str) -> None:
     server.write(server.password_file, f"*:*:*:{ROLE}:{password}\n")
     server.write(server.config / "conf.d/00-heartbeat.conf", SETTINGS, 0o644)
     server.write(server.config / "start.conf", "# Heartbeat starts this server.\nmanual\n", 0o644)
+    if Path("/run/systemd/system").exists():  # An active unit would answer the server's exit by stopping the next one.
+        run_tool(Path("/bin"), "systemctl", "stop", f"postgresql@{server.name.replace('/', '-')}")
     rules = server.config / "pg_hba.conf"
     if ROLE not in server.read(rules):
         server.write(rules, ACCESS + server.read(rules), 0o640)
@@ -121,7 +123,7 @@ def check_unused(server: Server) -> None:
     """Refuse a server that is in use, in case `setup` was typed on the wrong node."""
     if is_managed(server):
         raise Error("the cluster manages this server already", "for a new copy, run there: ha-postgresql copy")
-    if server.role_file.exists() or (server.data / "standby.signal").exists():
+    if (server.data / "standby.signal").exists():
         return
     if len(list(server.data.glob("base/[0-9]*"))) > DATABASES_OF_A_NEW_SERVER:
         raise Error(

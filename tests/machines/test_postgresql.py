@@ -13,7 +13,7 @@ from tests.lab.hosts import now, wait_until
 from tests.lab.machines import images
 from tests.lab.writing_client import WritingClient, writing
 from tests.machines import postgresql_recipe as recipe
-from tests.machines.cluster import TIMEOUT_S, Cluster
+from tests.machines.cluster import TIMEOUT_S, Cluster, booted
 from tests.machines.postgresql_recipe import await_healthy, between, primaries, query
 from tests.machines.recipes import await_no_warning, holders, in_use
 from tests.real.support.false_alarms import assert_no_false_alarm
@@ -97,6 +97,19 @@ def assert_equal_copies(cluster: Cluster, primary: str) -> None:
 
 def sole_copies(cluster: Cluster, node: str) -> int:
     return cluster.run(node, "cibadmin --query --scope nodes").count('name="postgresql-sole-copy"')
+
+
+def test_an_unprepared_server_is_no_primary_and_a_setup_on_the_wrong_node_keeps_the_data() -> None:
+    with booted(images.with_product(recipe.servers()), 2) as cluster:
+        query(cluster, "n1", "CREATE DATABASE shop")
+        probe = cluster["n2"].run(f"OCF_RESKEY_cluster=15/main {recipe.AGENT} monitor", check=False)
+        assert probe.returncode == 5 and "not prepared" in probe.stderr
+
+        assert "has databases of its own" in cluster.run("n2", "! ha-postgresql setup n1")
+        cluster.run("n1", "ha-postgresql setup n2")
+        assert "is a replica" in cluster.run("n2", "! ha-postgresql setup n1")
+        cluster.run("n2", f"rm {FOLDER}/main/standby.signal")
+        assert "has databases of its own" in cluster.run("n2", "! ha-postgresql setup n1")
 
 
 def test_no_acknowledged_write_is_lost_in_a_switchover_two_crashes_and_a_roll() -> None:
