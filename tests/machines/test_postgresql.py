@@ -99,6 +99,7 @@ def sole_copies(cluster: Cluster, node: str) -> int:
     return cluster.run(node, "cibadmin --query --scope nodes").count('name="postgresql-sole-copy"')
 
 
+@pytest.mark.release  # The gate has the set-up on the right node, and the refusal of a copy on the primary.
 def test_an_unprepared_server_is_no_primary_and_a_setup_on_the_wrong_node_keeps_the_data() -> None:
     with booted(images.with_product(recipe.servers()), 2) as cluster:
         query(cluster, "n1", "CREATE DATABASE shop")
