@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from types import ModuleType
 from typing import NamedTuple
 
-from tests.bench.client_gaps.measurement import Contender, holder
+from tests.bench.client_gaps.measurement import SETTLE_S, Contender, holder
 from tests.lab import stacks
 from tests.lab.machines import images
 from tests.lab.machines.layers import Image
@@ -43,6 +43,9 @@ class Recipe(NamedTuple):
 
 
 class Heartbeat(Contender):
+    settle_s = 75
+    """A node tests its fence devices a minute after its start, and then hourly. That must not count as every 30 s."""
+
     def __init__(self, cluster: Cluster, recipe: Recipe) -> None:
         self.machines, self._cluster, self._recipe = cluster.machines, cluster, recipe
 
@@ -103,6 +106,7 @@ class Pacemaker(Heartbeat):
 
     cycle_s = 3
     """Corosync's default token."""
+    settle_s = SETTLE_S
 
     @staticmethod
     def image(servers: Image) -> Image:

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+from abc import ABC, abstractmethod
 from collections.abc import Callable
 from typing import NamedTuple
 
@@ -23,29 +24,31 @@ class Pace(NamedTuple):
     most_waiting: int
 
 
-class Contender:
+class Contender(ABC):
     """A service that runs on three machines, with one primary. The defaults suit a product without fencing."""
 
     machines: Machines
     service: Service
     cycle_s: float = 1
     """The longest period of the timers that detect a loss. The rounds spread their power cuts evenly over it."""
+    settle_s: float = SETTLE_S
+    """The time between a machine's return and the idle time."""
 
+    @abstractmethod
     def primary(self) -> str:
         """Return the machine that serves the client, or "" if there is not exactly one."""
-        raise NotImplementedError
 
+    @abstractmethod
     def switch_over(self, *, towards_dc: bool) -> None:
         """Type the command that moves the primary: if possible onto the DC, or onto another machine."""
-        raise NotImplementedError
 
+    @abstractmethod
     def finish_switchover(self, former: str) -> None:
         """Return when the cluster could take the next fault."""
-        raise NotImplementedError
 
+    @abstractmethod
     def take_back(self, name: str) -> None:
         """Return when a machine that has booted after a power cut could become the primary."""
-        raise NotImplementedError
 
     def dc(self) -> str | None:
         """Return the machine that makes the cluster's decisions, if the product has one."""
@@ -68,7 +71,7 @@ def holder(machines: Machines, address: str) -> str:
 def measure(contender: Contender, pace: Pace, rounds: int, idle_s: float, progress: Callable[[str], None]) -> dict:
     """In each round, the primary moves and then loses its power. In the first, it is also the DC.
 
-    The idle time comes before the last round, when the one-time work of a new cluster is over.
+    The idle time comes before the last round. A short one, as in a trial, also shortens the wait before it.
     """
     figures: dict = {SWITCHOVER: [], POWER_CUT: [], RETURN: []}
 
@@ -96,7 +99,7 @@ def measure(contender: Contender, pace: Pace, rounds: int, idle_s: float, progre
 def _idle_percent(contender: Contender, client: WritingClient, seconds: float) -> float:
     machine = contender.machines[contender.primary()]
     client.is_paused = True
-    pause(SETTLE_S)
+    pause(min(contender.settle_s, 3 * seconds))
     began, used_s = now(), machine.cpu()
     pause(seconds)
     client.is_paused = False

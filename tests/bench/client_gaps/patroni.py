@@ -100,19 +100,25 @@ class Patroni(Contender):
         leader.run(f"patronictl --config-file /etc/patroni/*-main.yml switchover {options}")
 
     def finish_switchover(self, former: str) -> None:
-        """Also move etcd's leader off the primary, because an election in etcd would extend Patroni's lease."""
         self.await_healthy()
-        standby = self.service.hosts[1]
-        (status,) = json.loads(standby.run("etcdctl endpoint status --write-out json").stdout)
+
+    def prepare_round(self) -> None:
+        """Move etcd's leader to the primary, which the switchover leaves before the power cut.
+
+        Each new leader of etcd extends Patroni's lease, so the move must not come shortly before the cut either.
+        """
+        self.await_healthy()
+        primary = self.service.hosts[0]
+        (status,) = json.loads(primary.run("etcdctl endpoint status --write-out json").stdout)
         endpoints = ",".join(f"{each.address}:2379" for each in self.machines)
-        standby.run(f"etcdctl --endpoints {endpoints} move-leader {status['Status']['header']['member_id']:x}")
+        primary.run(f"etcdctl --endpoints {endpoints} move-leader {status['Status']['header']['member_id']:x}")
 
     def cut_power(self, name: str) -> None:
         self.service.hosts = [each for each in self.service.hosts if each.name != name]
         super().cut_power(name)
 
     def take_back(self, name: str) -> None:
-        self.await_healthy()
+        self.prepare_round()
 
 
 def _start(machine: Machine) -> None:
@@ -138,7 +144,7 @@ def running(client_settings: str) -> Iterator[Patroni]:
         with ThreadPoolExecutor() as pool:
             list(pool.map(_start, machines))
         patroni = Patroni(machines, client_settings)
-        patroni.await_healthy()
+        patroni.prepare_round()
         statements = f"CREATE USER {USER} PASSWORD '{PASSWORD}'; {TABLE}; GRANT ALL ON numbers TO {USER}"
         machines[patroni.primary()].run(["runuser", "--user", "postgres", "--", "psql", "--command", statements])
         yield patroni
