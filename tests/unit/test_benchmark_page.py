@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The benchmark command's arithmetic, and the page that it renders from saved figures."""
 
+import re
+
 import pytest
 
 from tests.bench.__main__ import names
@@ -91,3 +93,11 @@ def test_sections_without_saved_figures_keep_their_text_and_their_machine():
     before, after = (text.split("\n## ") for text in (published[0], page))
     (changed,) = (new for old, new in zip(before, after, strict=True) if old != new)
     assert changed.startswith("Loss of the DC") and "Another." in changed
+
+
+def test_the_readme_has_the_figures_that_the_page_has_for_clients():
+    def figures(path, rows):
+        section = (REPOSITORY / path).read_text().split("\n## What a client sees\n")[1].split("\n## ")[0]
+        return sorted(re.findall(r"[\d.]+ [s%]", " ".join(re.findall(rows, section, re.MULTILINE))))
+
+    assert figures("README.md", r"^\|.*") == figures(HEADLINE_PAGE, r"^\| \*\*.*") != []

@@ -40,7 +40,8 @@ SUBJECTS = {
         "The recipe is [An address for a proxy](howto/proxy.md), and the client writes through the proxy to a backend "
         "outside the cluster. keepalived has the same proxy on every host, and its default of one advertisement a "
         "second. Its switchover is `systemctl stop keepalived`. It can also hand an address over by priority, with "
-        "two holders for a moment: it does so when the lost host returns, so that row shows this faster way.",
+        "two holders for a moment: it does so when the lost host returns, so that row shows this faster way. "
+        "Pacemaker ignores the recipe's HTTP check.",
         "keepalived",
         keepalived.running,
     ),
@@ -61,7 +62,7 @@ SUBJECTS = {
         "MariaDB",
         managers.Recipe(mariadb_recipe, "mariadb-clone"),
         DATABASE_PACE,
-        "The recipe is [MariaDB](howto/mariadb.md).",
+        "The recipe is [MariaDB](howto/mariadb.md). Its client's `read_timeout` releases a waiting client.",
     ),
 }
 MANAGERS = dict(zip(STACKS, (managers.Heartbeat, managers.Pacemaker), strict=True))
@@ -139,14 +140,17 @@ def describe(figures: dict) -> list[str | list[Row]]:
         "database, with the timeouts of the recipe's page. A gap is the longest time between two acknowledged writes, "
         f"so it includes that interval. Each cluster runs alone, through {rounds} rounds of a switchover and a power "
         "cut of the primary's host. The cuts are spread over the period of each product's timers. Figures are medians "
-        "unless a row says otherwise. `ONLY=clients.proxy` or `ONLY=clients.proxy.ours` repeats a part.",
+        "unless a row says otherwise, and a gap can differ by some tenths of a second between runs. "
+        "`ONLY=clients.proxy` or `ONLY=clients.proxy.ours` repeats a part.",
         "All products have their default timeouts. Heartbeat and Pacemaker run the "
         "same recipe and agents, and both fence: the stock `fence_apc` works a simulated power switch. **Its run time "
         "is subtracted from the gap of both, so add that of your own device.** keepalived and Patroni do not fence. A "
         "fenced host boots only after the service is back, as a real one takes a minute. Disks are in memory and the "
         "databases are nearly empty, so a busy database takes longer under every product.",
+        "A switchover is `ha resource move`, `crm_resource --move` or `patronictl switchover`, typed on a host. "
         "A waiting client has sent its request before the power cut. The idle cost is the processor time of the whole "
-        f"host over {measurement.IDLE_S} s without a client, with the agents and the server. Debian's packages "
+        f"host over {measurement.IDLE_S} s without a client, with the agents and the server. It leaves out "
+        "Heartbeat's hourly tests of fence devices and standbys. Debian's packages "
         f"are {', '.join(f'{name} {version}' for name, version in sorted(versions.items()))}.",
     ]
     for name, subject in SUBJECTS.items():
