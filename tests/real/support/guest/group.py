@@ -188,8 +188,8 @@ def running_each(folder: Path, plans: Mapping[str, machine.Plan], with_eth1: tup
         server.start()
         stack.callback(server.join)
         stack.callback(stop.set)
-        for guest in guests.values():
-            guest.await_mark("ready")
+        for node in guests:
+            group.await_boot(node, after=0)
         yield group
 
 
