@@ -303,7 +303,8 @@ def test_the_example_of_release_0_3_works_and_moves_to_the_new_one_as_the_change
         wait_until(lambda: len({query(cluster, name, position) for name in cluster.nodes}) == 1, TIMEOUT_S, every=1)
 
         cluster.run("n1", "ha resource stop mariadb; ha resource cleanup mariadb")
-        recipe.reader(cluster).follow(between(ADD, CONNECT))
+        cluster["n1"].write("/root/mariadb.yaml", recipe.configuration())
+        cluster.run("n1", "ha apply --merge --yes mariadb.yaml && ha resource start mariadb")
         with losing_no_write(cluster):
             _, successor, _ = roles(cluster)
             assert query(cluster, successor, "SELECT MIN(number) FROM shop.numbers") == "-1"
