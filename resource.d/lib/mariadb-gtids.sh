@@ -8,6 +8,8 @@
 # have lost a part of its relay log counts only together with its source, which had the lost transactions.
 #
 # A list of GTIDs is separated by commas, such as 0-1-17,0-2-40. The word - stands for an empty value.
+#
+# shellcheck shell=dash  # for `local`
 
 # Succeed if the history $1 contains each GTID of the list $2. A history has the last GTID of each domain and server.
 holds() {

@@ -7,6 +7,10 @@
 #   100, 10    a replica that could take over; 10 if it is slow to apply transactions
 #   -1         a sound replica that could not take over, because another one is missing or broken
 #   -INFINITY  a replica that is broken, catches up, or may lack confirmed writes
+#
+# shellcheck shell=dash  # for `local`
+# shellcheck disable=SC2034,SC2154  # The agent, its libraries and the cluster set variables for each other.
+# shellcheck disable=SC2086  # Lists and records are strings of words, and are split on purpose.
 
 PRIMARY_SCORE=1000
 SLOW_REPLICA_S=10

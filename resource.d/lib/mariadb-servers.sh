@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Reads and changes the replication of MariaDB servers, on this node and on the others. Sourced by MariaDBReplication.
+#
+# shellcheck shell=dash  # for `local`
+# shellcheck disable=SC2034,SC2154  # The agent, its libraries and the cluster set variables for each other.
+# shellcheck disable=SC2086  # Lists and records are strings of words, and are split on purpose.
 
 FOREVER_MS=1000000000000
 # True from the server's start, and from the loss of unapplied transactions, until it has caught up with a primary.
