@@ -26,7 +26,7 @@ from ha.lrm.model.queue import (
     ResourceQueue,
     Task,
 )
-from ha.lrm.model.results import cancelled_result, describe, failure_details, refused_result, result_of
+from ha.lrm.model.results import cancelled_result, describe, failure_details, refused_result, repeats, result_of
 from ha.lrm.msg import CancelOperation, ForgetResource, OperationResult, RunOperation
 from ha.remote.core.calls import Call, Calls, exec_request
 from ha.remote.core.context import CRMD, Context
@@ -265,7 +265,7 @@ class Session:
         if task.recurring is not None and tolerance.count_run(queue, task.recurring, result):
             self._context.outbox.log("warning", *tolerance.warning_of(task.recurring))
             result = previous or tolerance.assumed_result(result)
-        if previous is not None and (previous.rc, previous.status) == (result.rc, result.status):
+        if previous is not None and repeats(previous, result.rc, result.status, result.exit_reason):
             return
         result = replace(result, node=self._node, promoted=result.operation in RELOADS and queue.is_promoted)
         if not result.deleted:

@@ -116,6 +116,14 @@ def test_a_monitor_reports_changes_until_a_change_of_role(bench, host):
     assert bench.results() == []
 
 
+def test_a_degraded_monitor_reports_each_new_reason(bench, host):
+    bench.run("monitor", interval_ms=1_000)
+    monitor = host.begin()
+    for reason in ("cut", "cut", "broken"):
+        monitor(190, rsc_exit_reason=reason)
+    assert [each.exit_reason for each in bench.take(OperationResult)] == ["cut", "broken"]
+
+
 def test_a_monitor_requested_during_a_migration_is_cancelled(bench, host):
     bench.run("migrate_to")
     bench.run("migrate_to", meta={"migrate_target": "r3"})
