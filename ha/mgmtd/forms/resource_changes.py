@@ -73,13 +73,15 @@ def edit(root: Root, name: str, values: Entries, *, for_writing: bool) -> Propos
             del edited.attrib["description"]
         if settings := settings_of(entries):
             resources.change_operations(configuration, name, settings, None, proposer.catalog)
+        shortened = []
         if not sets_interval(settings):
-            shorten_for_new_check(proposer.before, configuration, name, proposer.catalog)
+            shortened = shorten_for_new_check(proposer.before, configuration, name, proposer.catalog)
         if "group" in entries:
             if entries["group"] not in ("", *groups(configuration)):
                 require_new_name(proposer.before, "group", entries["group"])
             _regroup(edited, entries["group"])
-        return proposer.propose(configuration=configuration, check=True)
+        proposal = proposer.propose(configuration=configuration, check=True)
+        return replace(proposal, warnings=(*proposal.warnings, *shortened))
 
     return _proposed(form, values, stored, propose, for_writing=for_writing)
 

@@ -256,7 +256,9 @@ def test_a_mistake_in_a_new_alert_stands_at_its_field(root, values, keys):
 
 def test_a_new_check_shortens_the_advised_interval_and_a_monitor_takes_a_tolerance(root):
     values = {"meta.check-tcp": "127.0.0.1:1", "op.monitor:10000ms.tolerate-timeouts": "2"}
-    changed = written(root, resource_changes.edit(root, "a", values, for_writing=True))
+    proposal = resource_changes.edit(root, "a", values, for_writing=True)
+    assert "resource a: the new check shortens the monitor's interval from 10s to 4s" in proposal.warnings
+    changed = written(root, proposal)
     assert changed["a1.interval"] == "4s" and "a2.interval" not in changed
     assert (
         resource_forms.existing(root, current_cib(root), "a").fields["op.monitor:4000ms.tolerate-timeouts"].value == "2"
