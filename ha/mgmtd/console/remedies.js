@@ -94,6 +94,7 @@ const TABLE = [
   [["operation-failed", "failed-too-often", "check-retry", "resource-blocked"], [cleanUp, explain, log]],
   [["resource-not-running", "instances-missing", "not-promoted", "multiple-active", "action-blocked"], [explain]],
   [["check-failing", "monitor-slow", "monitor-timed-out"], [log, edit]],
+  [["resource-degraded", "replica-outdated"], [explain, log]],
   [["restart-loop", "stop-slow", "monitor-missing", "monitor-overdue"], [explain, log]],
   [["resource-unmanaged", "shutdown-blocked", "check", "parameter", "missing-parameter", "parameter-value"], [edit]],
   [["unit-unusable", "program-missing", "file-missing", "validation-failed", "preflight-failed", "files-differ"], [drill]],
