@@ -42,10 +42,6 @@ def prepare(cluster: Cluster) -> None:
     reader(cluster).follow(between("Prepare the servers", "Add MariaDB to the cluster"))
 
 
-def show_agent_to_pacemaker(cluster: Cluster) -> None:
-    cluster.run_on_all(f"ln -s {AGENT} /usr/lib/ocf/resource.d/heartbeat/")
-
-
 def configuration() -> str:
     return (REPOSITORY / "docs/examples/mariadb.yaml").read_text()
 

@@ -44,10 +44,6 @@ def prepare(cluster: Cluster) -> None:
     reader(cluster).follow(between("Prepare the servers", "Add PostgreSQL to the cluster"))
 
 
-def show_agent_to_pacemaker(cluster: Cluster) -> None:
-    cluster.run_on_all(f"ln -s {AGENT} /usr/lib/ocf/resource.d/heartbeat/")
-
-
 def configuration(nodes: str = "n1 n2 n3") -> str:
     return EXAMPLE.read_text().replace("n1 n2 n3", nodes)
 

@@ -29,7 +29,7 @@ IN_OPERATION = "ha_check"
 """The meta attribute of an operation that holds the encoded check."""
 IN_OPERATION_WITH_HTTP_KEYS = "ha_http_check"
 """It takes the place of IN_OPERATION for a check with one of HTTP_KEYS."""
-CARRIERS = (IN_OPERATION, IN_OPERATION_WITH_HTTP_KEYS)
+OPERATION_ATTRIBUTES = (IN_OPERATION, IN_OPERATION_WITH_HTTP_KEYS)
 DEFAULT_TIMEOUT_MS = 5_000
 DEFAULT_FAILURES = 3
 MAX_TIMEOUT_MS = 3_600_000
@@ -178,7 +178,7 @@ def for_operation(resource_meta: Mapping[str, str]) -> dict[str, str]:
 
 
 def is_in_operation(operation_meta: Mapping[str, str]) -> bool:
-    return not operation_meta.keys().isdisjoint(CARRIERS)
+    return not operation_meta.keys().isdisjoint(OPERATION_ATTRIBUTES)
 
 
 def of_operation(operation_meta: Mapping[str, str]) -> Check | None:

@@ -24,8 +24,8 @@ from ha.cib.language.values import MEMO_SIZE, integer
 
 META_PREFIX = "CRM_meta_"
 TIMEOUT = "CRM_meta_timeout"
-CHECKS = tuple(META_PREFIX + name for name in checks.CARRIERS)
-_OF_RECURRING = {name: META_PREFIX + name for name in ("timeout", *checks.CARRIERS, tolerance.IN_OPERATION)}
+CHECKS = tuple(META_PREFIX + name for name in checks.OPERATION_ATTRIBUTES)
+_OF_RECURRING = {name: META_PREFIX + name for name in ("timeout", *checks.OPERATION_ATTRIBUTES, tolerance.IN_OPERATION)}
 """The meta-attributes that the op-digest of a recurring operation covers, with their names as parameters."""
 _BOOKKEEPING = frozenset(("id", "crm_feature_set", "op-digest", "on_node", "on_node_uuid", "pcmk_external_ip"))
 _MARKUP = {ord("&"): "&amp;", ord("<"): "&lt;", ord(">"): "&gt;", ord('"'): "&quot;"}

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from ha.cib.language import checks, preflight, tolerance
 from ha.cib.language.options import ClusterOptions
+from ha.cib.language.required_links import REQUIRES_LINK
 from ha.config.validation.finding import Finding
 
 LATER_KINDS = frozenset({"constraint", "parameter-value"})
@@ -19,8 +20,7 @@ LATER_NAMES = frozenset({
     *checks.ATTRIBUTES.values(), "description", "detect-power-off", "on-fail-when-enabled", "trial",
     "crmd-finalization-timeout", "crmd-integration-timeout", "fence-absent-peer", "fencing-max-attempts",
     "fencing-reaction", "fencing-watchdog-timeout", *preflight.ATTRIBUTES.values(),
-    ClusterOptions.resource_drill_interval_ms.name, tolerance.NAME,
-    "requires-link",
+    ClusterOptions.resource_drill_interval_ms.name, tolerance.NAME, REQUIRES_LINK,
 })  # fmt: skip
 """The options and meta attributes that release 0.2.0 did not know, or as `description`, not everywhere."""
 

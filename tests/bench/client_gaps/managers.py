@@ -122,7 +122,7 @@ class Pacemaker(Heartbeat):
         for machine in self.machines:
             stacks.Pacemaker(self.machines, elects_early=True).install(machine)
         if self._recipe.is_database:
-            self._recipe.module.show_agent_to_pacemaker(self._cluster)
+            self._cluster.run_on_all(f"ln -s {self._recipe.module.AGENT} /usr/lib/ocf/resource.d/heartbeat/")
         self._cluster.run_on_all(f"{SYSTEMCTL} enable --now corosync pacemaker")
         self._cluster.await_nodes(self._cluster.nodes)
         self._cluster.run(FIRST, "crm_attribute --name dc-deadtime --delete")
