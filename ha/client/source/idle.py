@@ -16,7 +16,8 @@ from ha.ipc.client import Connection, NotConnected, TimedOut
 from ha.root import Root
 
 PROGRAM = "wait"
-EVERY_S = 0.01
+FIRST_PAUSE_S, LONGEST_PAUSE_S = 0.005, 0.08
+"""The pauses between two questions to the DC double, because the questions compete with the actions that they await."""
 ASK_TIMEOUT_MS = 5_000
 BUSY_TIMEOUT_S = 60
 """How long a worker may be busy with one step on a large CIB."""
@@ -42,7 +43,7 @@ def await_idle(
         Connection.open(root, "crmd", program=PROGRAM, timeout_ms=timeout_ms) as crmd,
     ):
         wanted = version_here(cib, timeout_ms)
-        active_at = time.monotonic()
+        active_at, pause_s = time.monotonic(), FIRST_PAUSE_S
         while time.monotonic() < deadline:
             with contextlib.suppress(TimedOut):  # for example, if the DC has just failed
                 state = crmd.ask_with_retry(GetState(request_id=crmd.new_request_id(), node="dc"), ASK_TIMEOUT_MS)
@@ -55,7 +56,8 @@ def await_idle(
                     raise Stalled(Exit.ERROR, f"the cluster cannot finish: {'; '.join(state.waits)}. ", "See ha status")
             if while_busy is not None:
                 while_busy()
-            time.sleep(EVERY_S)
+            time.sleep(pause_s)
+            pause_s = min(2 * pause_s, LONGEST_PAUSE_S)
     return False
 
 
