@@ -22,6 +22,7 @@ WHERE backend_type = 'startup'"""
 IS_CAUGHT_UP = """SELECT latest_end_lsn - flushed_lsn < 16 * 1024 * 1024 FROM pg_stat_wal_receiver
 WHERE status = 'streaming' AND latest_end_lsn IS NOT NULL"""
 """Has no row unless WAL arrives. A receiver that asks for removed WAL is briefly 'streaming' too, but gets nothing."""
+CHECKPOINT_TIMELINE = "SELECT timeline_id FROM pg_control_checkpoint()"
 OVERRIDDEN = """SELECT name || ' is also set in ' || sourcefile FROM pg_settings
 WHERE name IN ('primary_conninfo', 'synchronous_standby_names') AND sourcefile <> '{role_file}' LIMIT 1"""
 
@@ -142,14 +143,17 @@ class Replica:
         segment_bytes = int(server.query("SELECT setting FROM pg_settings WHERE name = 'wal_segment_size'"))
         # pg_rewind reads both control files, which only a checkpoint brings up to date.
         server.query("CHECKPOINT", node)
-        server.query("CHECKPOINT")
+        has_checkpoint = int(server.query(f"CHECKPOINT; {CHECKPOINT_TIMELINE}")) == own.timeline
         server.stop()
         rewind = ("pg_rewind", "--target-pgdata", str(server.data), "--source-server", server.connection(node))
         try:
-            server.run(*rewind, "--dry-run")
+            if has_checkpoint:
+                server.run(*rewind, "--dry-run")
             kept = self._keep_wal(fork // segment_bytes, segment_bytes)
             print(f"rewinding to follow {node}; the WAL that {node} lacks is kept in {kept}", file=sys.stderr)
             server.write(rewind_marker(server), "")
+            if not has_checkpoint:
+                self._write_checkpoint()
             server.run(*rewind)
         except Error as error:
             raise Error(error.text, COPY) from error
@@ -159,6 +163,17 @@ class Replica:
         rewind_marker(server).unlink()
         if server.position().history != primary.history:
             raise Error(f"the replica still differs from the primary on {node} after a rewind", COPY)
+
+    def _write_checkpoint(self) -> None:
+        """Give the stopped server a checkpoint on its current timeline, without admitting any client.
+
+        pg_rewind 15 takes the timeline from the latest checkpoint. The first one after a promotion takes minutes, and
+        a replica cannot write its own. No other server has the added WAL, so a rewind must follow.
+        """
+        server = self._server
+        with server.as_owner():
+            (server.data / "standby.signal").unlink()
+        server.run("postgres", "--single", "-D", server.config, "template1")
 
     def _keep_wal(self, first_segment: int, segment_bytes: int) -> Path:
         """Copy the WAL from this segment on. Empty segments that only await their use are left out."""

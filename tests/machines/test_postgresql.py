@@ -127,6 +127,8 @@ def test_no_acknowledged_write_is_lost_in_a_switchover_two_crashes_and_a_roll() 
         assert await_healthy(cluster) == second
         assert holders(cluster, recipe.ADDRESS) == [second]
 
+        # With many changed pages, the next primary is lost before it has finished a checkpoint on its own timeline.
+        query(cluster, second, "CREATE TABLE pages WITH (fillfactor = 10) AS SELECT generate_series(1, 30000)")
         with client.measuring("power cut"), client.waiting("power cut"):
             cluster.cut_power(second)
         third = await_healthy(cluster)
@@ -240,6 +242,7 @@ def test_one_of_two_servers_commits_alone_and_the_other_is_not_promoted_without_
         first = await_healthy(cluster)
         (second,) = others(cluster, first)
         await_no_warning(cluster)
+        query(cluster, first, "CHECKPOINT")  # The gate rewinds a primary that has had none since its promotion.
         cut_replication(cluster, first, second)
         assert_commits_wait(cluster, client, first)
 
