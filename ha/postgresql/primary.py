@@ -25,6 +25,7 @@ class Primary:
     def promote(self, peers: Set[str]) -> None:
         """Promote the server once it has every acknowledged write. `peers` are the other nodes with a server."""
         server, cluster = self._server, self._cluster
+        self._replica.disconnect()  # The others have done so when they were notified.
         answers, _ = server.positions(peers)
         own = server.position()
         if own.is_primary:

@@ -30,7 +30,7 @@ def test_without_its_server_the_resource_is_stopped_and_cannot_start(cluster, co
 @pytest.mark.parametrize(
     ("event", "nodes", "has_work"),
     [
-        ("pre-promote", "a b c", True),
+        ("post-promote", "a b c", True),
         ("pre-stop", "a b", False),
         ("post-stop", "a b c", False),
         ("post-stop", "a b", True),
@@ -39,6 +39,13 @@ def test_without_its_server_the_resource_is_stopped_and_cannot_start(cluster, co
 def test_only_a_notification_with_work_starts_python(event, nodes, has_work):
     when, operation = event.split("-")
     done = run("notify", "/bin/echo", node_list=nodes, CRM_meta_notify_type=when, CRM_meta_notify_operation=operation)
+    assert (done.returncode, bool(done.stdout)) == (0, has_work)
+
+
+@pytest.mark.parametrize(("successor", "has_work"), [("a", False), ("a ", False), ("b", True), ("a b", True)])
+def test_only_the_other_nodes_prepare_for_a_promotion(successor, has_work):
+    meta = {"notify_type": "pre", "notify_operation": "promote", "notify_promote_uname": successor, "on_node": "a"}
+    done = run("notify", "/bin/echo", **{f"CRM_meta_{name}": value for name, value in meta.items()})
     assert (done.returncode, bool(done.stdout)) == (0, has_work)
 
 
