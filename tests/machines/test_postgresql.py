@@ -4,10 +4,14 @@
 from __future__ import annotations
 
 import contextlib
+import subprocess
 from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
+from tests.documents import REPOSITORY
 from tests.lab.client_protocols import PostgreSQL
 from tests.lab.hosts import now, wait_until
 from tests.lab.machines import images
@@ -17,12 +21,15 @@ from tests.machines.cluster import TIMEOUT_S, Cluster, booted
 from tests.machines.postgresql_recipe import await_healthy, between, primaries, query
 from tests.machines.recipes import await_no_warning, holders, in_use
 from tests.real.support.false_alarms import assert_no_false_alarm
+from tests.real.support.recipes import section
 
 FOLDER = "/var/lib/postgresql/15"
 WRITE_EVERY_S = 0.4
 ADD, CONNECT = "Add PostgreSQL to the cluster", "Connect the clients"
 SWITCH, RETURN = "Switch over to another node", "When a node returns"
 LOSSES, PAIR = "What can be lost, and what safety costs", "PostgreSQL on two nodes"
+SETTINGS = "/etc/postgresql/15/main"
+EARLIER_FILES = {"postgresql.conf": f">{SETTINGS}/conf.d/replication.conf", "pg_hba.conf": f">>{SETTINGS}/pg_hba.conf"}
 
 
 @contextlib.contextmanager
@@ -267,4 +274,29 @@ def test_one_of_two_servers_commits_alone_and_the_other_is_not_promoted_without_
 
         cluster.run(first, "ha cluster roll -- true", 3 * TIMEOUT_S)
         await_healthy(cluster)
+        await_no_warning(cluster)
+
+
+@pytest.mark.release  # The gate has the set-up of new servers.
+def test_the_example_of_release_0_3_moves_to_the_new_one_as_the_changelog_says(tmp_path: Path) -> None:
+    page = tmp_path / "databases.md"
+    show = ["git", "-C", REPOSITORY, "show", f"{images.RELEASES['0.3.0']}:docs/howto/databases.md"]
+    page.write_bytes(subprocess.check_output(show))
+    with in_use(images.with_product(recipe.servers())) as cluster:
+        replace(recipe.reader(cluster), files=EARLIER_FILES).follow(section(str(page), "Prepare the servers", ADD))
+        cluster.run("n1", "ha apply --merge /usr/share/doc/heartbeat-ha/docs/examples/postgresql.yaml")
+        (primary,) = wait_until(lambda: holders(cluster, recipe.ADDRESS), 2 * TIMEOUT_S, every=1, what="a primary")
+        query(cluster, primary, f"{recipe.ACCOUNT}; INSERT INTO numbers VALUES (-1)")
+
+        cluster.run("n1", "ha resource delete postgresql-addresses postgresql-clone")
+        for name in cluster.nodes:
+            cluster.run(name, f"crm_attribute --node {name} --name postgresql-data-status --delete")
+        cluster.run_on_all(f"cd {SETTINGS} && rm conf.d/replication.conf && sed -i '/by pgsql RA/d' postgresql.conf")
+        cluster.run(primary, f"rm -f {FOLDER}/main/standby.signal")
+        cluster.run(primary, f"ha-postgresql setup {' '.join(others(cluster, primary))}")
+        recipe.reader(cluster).follow(between(ADD, CONNECT))
+        successor = others(cluster, await_healthy(cluster))[0]
+        cluster.run("n1", f"ha resource move postgresql {successor} && ha resource clear postgresql")
+        assert await_healthy(cluster) == successor
+        assert query(cluster, successor, "SELECT number FROM numbers") == "-1"
         await_no_warning(cluster)
