@@ -20,6 +20,8 @@ SWITCHOVER = ("ha resource move mariadb {node}", "ha resource clear mariadb")
 FILES = {"my.cnf": ">/etc/mysql/mariadb.conf.d/90-cluster.cnf", "sql": ">accounts.sql"}
 ACCOUNT = f"""CREATE DATABASE shop; USE shop; {TABLE};
 CREATE USER client@'%' IDENTIFIED BY 'secret'; GRANT SELECT, INSERT ON shop.* TO client@'%'"""
+MAY_HAVE_LOST = "SELECT @@rpl_semi_sync_slave_delay_master"
+"""The agent's mark. After a start of all servers, a replica has it until its first monitor after the promotion."""
 CAN_TAKE_OVER = "100"
 
 
@@ -81,6 +83,8 @@ def await_healthy(cluster: Cluster) -> str:
         others = [name for name in cluster.nodes if name not in found]
         clients = query(cluster, found[0], "SHOW STATUS LIKE 'Rpl_semi_sync_master_clients'", check=False)
         if clients.split()[1:] != [str(len(others))]:
+            return None
+        if any(query(cluster, name, MAY_HAVE_LOST, check=False) != "0" for name in others):
             return None
         return found[0] if all(score(cluster, name) == CAN_TAKE_OVER for name in others) else None
 
