@@ -4,9 +4,12 @@
 from __future__ import annotations
 
 import contextlib
+import subprocess
 from collections.abc import Iterator
 
+from tests.documents import REPOSITORY
 from tests.lab.hosts import wait_until
+from tests.lab.machines.images import RELEASES
 from tests.lab.machines.layers import Image
 from tests.machines.cluster import TIMEOUT_S, Cluster, booted
 from tests.machines.services import DEVICE
@@ -39,6 +42,11 @@ def await_no_warning(cluster: Cluster) -> None:
 
     wait_until(is_quiet, TIMEOUT_S, every=1, what="a status without a warning")
     assert len(cluster.machines.running(EARLIER)) == 1
+
+
+def text_in_release(release: str, path: str) -> str:
+    """Return a file of the repository as that release had it."""
+    return subprocess.check_output(["git", "-C", REPOSITORY, "show", f"{RELEASES[release]}:{path}"], text=True)
 
 
 def holders(cluster: Cluster, address: str) -> list[str]:

@@ -4,20 +4,18 @@
 from __future__ import annotations
 
 import contextlib
-import subprocess
 from collections.abc import Iterator
 
 import pytest
 
 from ha.log_events import OperationFinished
-from tests.documents import REPOSITORY
 from tests.lab.hosts import now, wait_until
 from tests.lab.machines import images
 from tests.lab.writing_client import WritingClient, writing
 from tests.machines import mariadb_recipe as recipe
 from tests.machines.cluster import TIMEOUT_S, Cluster
 from tests.machines.mariadb_recipe import await_healthy, between, primaries, query
-from tests.machines.recipes import await_no_warning, holders, in_use
+from tests.machines.recipes import await_no_warning, holders, in_use, text_in_release
 from tests.machines.witness import logged_events
 from tests.real.support.false_alarms import assert_no_false_alarm
 
@@ -290,12 +288,11 @@ def test_a_broken_replica_is_reported_and_copied_again() -> None:
 
 
 def test_the_example_of_release_0_3_works_and_moves_to_the_new_one_as_the_changelog_says() -> None:
-    show = ["git", "-C", REPOSITORY, "show", f"{images.RELEASES['0.3.0']}:docs/examples/mariadb.yaml"]
     changes = {"read_only=on": f"read_only=on\n{EARLIER_SETTINGS}", "GRANT ": f"GRANT {EARLIER_ACCOUNT}"}
     with in_use(images.with_product(recipe.servers())) as cluster:
         recipe.reader(cluster, changes).follow(between("Prepare the servers", ADD))
         cluster.run_on_all("install -d -o mysql /var/log/mysql")
-        cluster["n1"].write("/root/earlier.yaml", subprocess.check_output(show, text=True))
+        cluster["n1"].write("/root/earlier.yaml", text_in_release("0.3.0", "docs/examples/mariadb.yaml"))
         cluster.run("n1", "ha apply --merge earlier.yaml")
         (primary,) = wait_until(lambda: holders(cluster, recipe.ADDRESS), 2 * TIMEOUT_S, every=1, what="a primary")
         query(cluster, primary, f"{recipe.ACCOUNT}; INSERT INTO shop.numbers VALUES (-1)")

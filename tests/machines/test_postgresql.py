@@ -4,14 +4,12 @@
 from __future__ import annotations
 
 import contextlib
-import subprocess
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
-from tests.documents import REPOSITORY
 from tests.lab.client_protocols import PostgreSQL
 from tests.lab.hosts import now, wait_until
 from tests.lab.machines import images
@@ -19,7 +17,7 @@ from tests.lab.writing_client import WritingClient, writing
 from tests.machines import postgresql_recipe as recipe
 from tests.machines.cluster import TIMEOUT_S, Cluster, booted
 from tests.machines.postgresql_recipe import await_healthy, between, primaries, query
-from tests.machines.recipes import await_no_warning, holders, in_use
+from tests.machines.recipes import await_no_warning, holders, in_use, text_in_release
 from tests.real.support.false_alarms import assert_no_false_alarm
 from tests.real.support.recipes import section
 
@@ -280,8 +278,7 @@ def test_one_of_two_servers_commits_alone_and_the_other_is_not_promoted_without_
 @pytest.mark.release  # The gate has the set-up of new servers.
 def test_the_example_of_release_0_3_moves_to_the_new_one_as_the_changelog_says(tmp_path: Path) -> None:
     page = tmp_path / "databases.md"
-    show = ["git", "-C", REPOSITORY, "show", f"{images.RELEASES['0.3.0']}:docs/howto/databases.md"]
-    page.write_bytes(subprocess.check_output(show))
+    page.write_text(text_in_release("0.3.0", "docs/howto/databases.md"))
     with in_use(images.with_product(recipe.servers())) as cluster:
         replace(recipe.reader(cluster), files=EARLIER_FILES).follow(section(str(page), "Prepare the servers", ADD))
         cluster.run("n1", "ha apply --merge /usr/share/doc/heartbeat-ha/docs/examples/postgresql.yaml")
