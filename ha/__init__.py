@@ -29,7 +29,7 @@ worker of the same name.
     every worker ──► logd, apphbd (datagrams)      lrmd ──► rmd stonithd      heartbeat ──► logd
     connectd ──► crmd lrmd cib attrd stonithd      haresources ──► rmd heartbeat
 
-The other packages, and the module node_config:
+The other packages, and the modules node_config and ssh:
 
     admin       administers the nodes' machines as root: set-up, roll, keys, backup and adoption
     cli         the commands: `ha`, and Pacemaker's and Heartbeat's tools
@@ -45,6 +45,7 @@ The other packages, and the module node_config:
     sbd         the settings and the state of the local sbd daemon
     sim         whole clusters under virtual time
     shell       the event loop that runs a worker's core in a process
+    ssh         the call that runs a command as root on another node
 
 Most workers' packages have these five parts, each a file or a folder:
 
@@ -63,7 +64,7 @@ and ha.cli.server imports toolsd's daemon.
 
     toolsd > cli > mgmtd > playground > admin | sim > client > drill > config > crm
         > pe | te | lrm | stonith | attrd | remote | haresources > cib > corosync, node_config > ccm > heartbeat | logd
-        > shell > rmd > apphbd > runner > ipc > postgresql > whole_file > sbd > environment > directives > root
+        > shell > rmd > apphbd > runner > ipc > postgresql > whole_file > sbd | ssh > environment > directives > root
         > recording > machine > escaping | log_events | masking | reachability | saved_text | system_calls | tls_client
         > network_interfaces > errors
 """

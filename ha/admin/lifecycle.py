@@ -59,14 +59,14 @@ class Hosts:
 
     def start(self, node: str) -> None:
         if node != self._root.node_name():
-            run_on(node, "ha", "cluster", "start", "--no-wait")
+            run_on(self._root, node, "ha", "cluster", "start", "--no-wait")
         elif not is_running(self._root):
             # The unit stops the node cleanly when the machine shuts down.
             has_unit = systemd.has_units(self._root) and not execute("systemctl", "cat", systemd.HEARTBEAT).returncode
             _run("start", ["systemctl", "start", systemd.HEARTBEAT] if has_unit else _rmd(self._root))
 
     def stop(self, node: str) -> None:
-        run_on(node, "rmd", "--stop")
+        run_on(self._root, node, "rmd", "--stop")
 
 
 def is_running(root: Root) -> bool:

@@ -18,8 +18,8 @@ from ha.admin.kit.shell import REACH_TIMEOUT_S
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.problems import problem
-from ha.client.process.remote_shell import SSH_VARIABLE
 from ha.masking import mask
+from ha.ssh import REQUIREMENT
 
 
 class Survey(Struct, frozen=True, kw_only=True):
@@ -132,8 +132,8 @@ def _merged(reports: Mapping[str, NodeReport]) -> Iterator[Concern]:
 
 def _failed(failures: Mapping[str, ClientError]) -> Iterator[Concern]:
     remedy = (
-        f"every node needs release {__version__} of Heartbeat, and root must reach it by ssh without a password, or by "
-        f"the command in {SSH_VARIABLE}. {MANUAL} also has the steps for a move by hand"
+        f"every node needs release {__version__} of Heartbeat, and {REQUIREMENT}. "
+        f"{MANUAL} also has the steps for a move by hand"
     )
     for name, error in failures.items():
         if error.code == Exit.UNAVAILABLE:

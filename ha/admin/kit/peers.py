@@ -15,7 +15,8 @@ from ha.admin.kit.server import Reply
 from ha.admin.kit.shell import REACH_TIMEOUT_S, Shell, last_line
 from ha.client.errors import ClientError, caused_by
 from ha.client.exit_codes import Exit
-from ha.client.process.remote_shell import SSH_VARIABLE, TIMEOUT_S
+from ha.client.process.remote_shell import TIMEOUT_S
+from ha.ssh import REQUIREMENT
 
 T = TypeVar("T")
 
@@ -47,7 +48,9 @@ def require_reachable(shell: Shell, nodes: Iterable[str]) -> None:
     try:
         on_all(lambda node: shell.run(node, "ha", "--version", timeout_s=REACH_TIMEOUT_S), nodes)
     except ClientError as error:
-        remedy = f"Root must reach every node by its name, with ssh and without a password, or with {SSH_VARIABLE}."
+        if error.remedy:
+            raise caused_by([error], f"{error}\nNothing was changed.") from error
+        remedy = f"Every node must be reachable by its name: {REQUIREMENT}."
         raise caused_by([error], f"{error}\nNothing was changed. ", remedy) from error
 
 

@@ -19,8 +19,6 @@ from ha.heartbeat.model.ha_cf import HaCfError
 from ha.root import Root
 
 REACH_TIMEOUT_S = 30
-CONNECTION_LOST = 255
-"""The exit code of ssh for a failure of its own."""
 POLL_S = 0.1
 MAX_LINE_BYTES = 1 << 20
 
@@ -33,7 +31,7 @@ class Shell:
 
     def run(self, node: str, *command: str, data: bytes = b"", timeout_s: float = TIMEOUT_S) -> bytes:
         """Run a command with `data` as its input, and return its output. Raises ClientError (69) if it fails."""
-        return output_of(self.command_line(node, command), node, command, data, timeout_s)
+        return output_of(self.root, self.command_line(node, command), node, command, data, timeout_s)
 
     def stream(self, node: str, script: str, on_line: Callable[[str], None], timeout_s: float) -> int | None:
         """Run a shell script without input, and pass on each line that it prints. Raises ClientError (69).
@@ -58,7 +56,7 @@ class Shell:
         """Return the arguments of the local process that runs the command on the node. Each word stays one word."""
         local = self.root if node == self.own else playground_node(self.root, node)
         if local is None:
-            return remote_command_line(node, command)
+            return remote_command_line(self.root, node, command)
         path = f"PATH={os.path.dirname(sys.executable)}{os.pathsep}{os.environ.get('PATH', os.defpath)}"
         return ["env", path, *([f"HA_ROOT={local.prefix}"] if local.prefix else []), *command]
 

@@ -10,7 +10,6 @@ over in the same way, to a node that is done. That may be the first coordinator,
 
 from __future__ import annotations
 
-import os
 import shlex
 from collections.abc import Callable, Iterable, Sequence
 
@@ -24,7 +23,9 @@ from ha.admin.roll.job import Job
 from ha.admin.roll.steps import Event
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.process.remote_shell import SSH_VARIABLE, playground_node, remote_command_line
+from ha.client.process.remote_shell import playground_node, remote_command_line
+from ha.errors import with_remedy
+from ha.ssh import Login
 
 COMMAND = "ha cluster roll"
 MAX_STEPS = 12
@@ -48,7 +49,9 @@ class Handover:
     """The side of the node that runs the roll. All methods raise ClientError."""
 
     def __init__(self, shell: Shell) -> None:
-        self._shell = shell
+        self._shell, self._login = shell, Login.read(shell.root)
+        self._environment = f"unset SSH_AUTH_SOCK\n{self._login.exports()}"
+        """The successor logs in as this node does. A forwarded ssh agent would end with the connection."""
 
     def choose(self, candidates: Iterable[str], later: Sequence[str] = ()) -> str:
         """Return the first candidate that can reach this node, and the `later` ones, which it has to roll too."""
@@ -59,17 +62,18 @@ class Handover:
             if not (failure := next(filter(None, (self._why_unreachable(*way) for way in ways)), "")):
                 return node
             failures.append(failure)
-        remedy = f"Another node rolls {own}, so root must get there with ssh, without a password or an ssh agent."
+        remedy = f"Another node rolls {own}, so root there must log in with ssh, without a password or an ssh agent."
         raise ClientError(Exit.UNAVAILABLE, "\n".join((*failures, "")), remedy)
 
     def _why_unreachable(self, source: str, target: str) -> str:
         if playground_node(self._shell.root, source) is not None:
             return ""
         lines: list[str] = []
-        script = _environment() + shlex.join(remote_command_line(target, ["true"]))
-        if self._shell.stream(source, script, lines.append, REACH_TIMEOUT_S) == 0:
+        script = self._environment + shlex.join(remote_command_line(self._shell.root, target, ["true"]))
+        if (code := self._shell.stream(source, script, lines.append, REACH_TIMEOUT_S)) == 0:
             return ""
-        return f"{source} cannot reach {target}: {' '.join(lines) or 'no answer'}"
+        remedy = self._login.remedy(target, code, "\n".join(lines))
+        return with_remedy(f"{source} cannot reach {target}: {' '.join(lines) or 'no answer'}", remedy)
 
     def hand_over(
         self, successor: str, job: Job, lock: ClusterLock, report: Callable[[Event], None], later: Sequence[str] = ()
@@ -99,7 +103,7 @@ class Handover:
                 raise _Rebooting
 
         request = shlex.quote(msgspec.json.encode(Request(own, job, lock.holder, goes_on=bool(later))).decode())
-        script = f"{_environment()}printf %s {request} | ha {' '.join(VERBS_OF_0_3_0['roll'])}"
+        script = f"{self._environment}printf %s {request} | ha {' '.join(VERBS_OF_0_3_0['roll'])}"
         timeout_s = (1 + len(later)) * MAX_STEPS * job.timeout_s + REACH_TIMEOUT_S
         try:
             self._shell.stream(successor, script, on_line, timeout_s)
@@ -112,9 +116,3 @@ class Handover:
         if later and replies[-1].answer is None:
             raise ClientError(Exit.ERROR, f"{successor} has an earlier release, and has stopped after {own}")
         return replies[-1].answer is not False
-
-
-def _environment() -> str:
-    """Return shell commands that pass on the remote shell. A forwarded ssh agent would end with the connection."""
-    chosen = os.environ.get(SSH_VARIABLE)
-    return "unset SSH_AUTH_SOCK\n" + (f"export {SSH_VARIABLE}={shlex.quote(chosen)}\n" if chosen else "")

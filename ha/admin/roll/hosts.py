@@ -14,11 +14,12 @@ import msgspec
 from ha.admin.kit.lock import COMMAND_LOCK, OUTPUT
 from ha.admin.kit.peers import require_reachable
 from ha.admin.kit.server import FOLDER
-from ha.admin.kit.shell import CONNECTION_LOST, REACH_TIMEOUT_S, Shell, last_line, playground_folder
+from ha.admin.kit.shell import REACH_TIMEOUT_S, Shell, last_line, playground_folder
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.problems import Problem
 from ha.root import KERNEL_BOOT_ID
+from ha.ssh import CONNECTION_LOST
 
 _RUN = f"""
 mkdir -p -m 700 "$HA_ROOT{FOLDER}" && : >"$HA_ROOT{OUTPUT}" || exit

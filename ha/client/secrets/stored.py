@@ -82,7 +82,7 @@ def _send_to(root: Root, node: str, entries: Sequence[Entry], replace_all: bool)
         store(neighbour, entries, replace_all=replace_all)
     else:
         payload = json.dumps({"secrets": entries, "everything": replace_all}).encode()
-        run_on(node, "cibsecret", "receive", data=payload)
+        run_on(root, node, "cibsecret", "receive", data=payload)
 
 
 def receive(root: Root, payload: bytes) -> None:

@@ -233,6 +233,13 @@ cp --dereference $(ldd /lab/ntfy | grep -o '/[^ ]*') /lab"""
     return [str(loader), "--library-path", str(folder), str(folder / "ntfy")]
 
 
+def sudo(version: str = DEBIAN) -> Path:
+    """Return a tar archive with the files of Debian's sudo, which any machine of that version can unpack."""
+    script = f"""apt-get update && cd /tmp && apt-get download sudo && {CLEAN}
+dpkg-deb --fsys-tarfile sudo_*.deb >/lab/sudo.tar"""
+    return debian(version).extended(f"sudo{version}", script).results / "sudo.tar"
+
+
 def build_all() -> None:
     """Fill the cache with the images that the gate boots. The slowest layers are built side by side."""
     builds = [
@@ -249,6 +256,7 @@ def build_all() -> None:
         lambda: with_product(pacemaker_remote()),
         lambda: with_product(postgresql()),
         ntfy,
+        sudo,
     ]
     with ThreadPoolExecutor(3) as pool:
         for build in [pool.submit(each) for each in builds]:

@@ -14,8 +14,8 @@ from ha.admin.roll.steps import Event
 from ha.admin.roll.successor import Node, print_event
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.process.remote_shell import SSH_VARIABLE
 from ha.root import Root
+from ha.ssh import SSH_VARIABLE
 from tests.unit.roll.shell import HANGS
 
 JOB = Job(("echo", "it's $HOME", "%s\\n"), reboot=True)
@@ -106,12 +106,12 @@ def test_a_successor_that_has_not_gone_on_is_no_success(shell, handover, served)
         handover.hand_over("n2", JOB, Lock(), print, later=["n3"])
 
 
-def test_the_successor_uses_the_operators_remote_shell_without_the_forwarded_agent(shell, handover, monkeypatch):
+def test_the_successor_uses_the_operators_remote_shell_without_the_forwarded_agent(shell, monkeypatch):
     script = shell.roots["n2"].path("/shell")
     script.write_text(f'echo "${SSH_VARIABLE}, agent: ${{SSH_AUTH_SOCK:-none}}"; exit 1')
     monkeypatch.setenv(SSH_VARIABLE, f"sh {script}")
     with pytest.raises(ClientError) as refusal:
-        handover.choose(["n2"])
+        Handover(shell).choose(["n2"])
     assert f"sh {script}, agent: none" in str(refusal.value)
 
 

@@ -8,12 +8,12 @@ import os
 import pytest
 
 from ha.admin.kit.lock import FOLDER, OUTPUT, cluster_lock
-from ha.admin.kit.shell import CONNECTION_LOST
 from ha.admin.roll.hosts import Hosts
 from ha.apphbd.model import PLAYGROUND_MARKER
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.root import Root, kernel_boot_id
+from ha.ssh import CONNECTION_LOST
 from tests.unit.roll.shell import HANGS
 
 NODES = ("n1", "n2", "n3")
