@@ -17,6 +17,7 @@ from ha.apphbd.model import PLAYGROUND_MARKER
 from ha.client.process.remote_shell import TIMEOUT_S, cannot_run, output_of, playground_node, remote_command_line
 from ha.heartbeat.model.ha_cf import HaCfError
 from ha.root import Root
+from ha.ssh import Login
 
 REACH_TIMEOUT_S = 30
 POLL_S = 0.1
@@ -28,10 +29,12 @@ class Shell:
 
     def __init__(self, root: Root, own: str) -> None:
         self.root, self.own = root, own
+        self.login = Login.read(root)
+        """Read once, because a restore or a destroy changes the file while it still has to reach the nodes."""
 
     def run(self, node: str, *command: str, data: bytes = b"", timeout_s: float = TIMEOUT_S) -> bytes:
         """Run a command with `data` as its input, and return its output. Raises ClientError (69) if it fails."""
-        return output_of(self.root, self.command_line(node, command), node, command, data, timeout_s)
+        return output_of(self.login, self.command_line(node, command), node, command, data, timeout_s)
 
     def stream(self, node: str, script: str, on_line: Callable[[str], None], timeout_s: float) -> int | None:
         """Run a shell script without input, and pass on each line that it prints. Raises ClientError (69).
@@ -56,7 +59,7 @@ class Shell:
         """Return the arguments of the local process that runs the command on the node. Each word stays one word."""
         local = self.root if node == self.own else playground_node(self.root, node)
         if local is None:
-            return remote_command_line(self.root, node, command)
+            return remote_command_line(self.login, node, command)
         path = f"PATH={os.path.dirname(sys.executable)}{os.pathsep}{os.environ.get('PATH', os.defpath)}"
         return ["env", path, *([f"HA_ROOT={local.prefix}"] if local.prefix else []), *command]
 

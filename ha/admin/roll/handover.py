@@ -25,7 +25,6 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.process.remote_shell import playground_node, remote_command_line
 from ha.errors import with_remedy
-from ha.ssh import Login
 
 COMMAND = "ha cluster roll"
 MAX_STEPS = 12
@@ -49,8 +48,8 @@ class Handover:
     """The side of the node that runs the roll. All methods raise ClientError."""
 
     def __init__(self, shell: Shell) -> None:
-        self._shell, self._login = shell, Login.read(shell.root)
-        self._environment = f"unset SSH_AUTH_SOCK\n{self._login.exports()}"
+        self._shell = shell
+        self._environment = f"unset SSH_AUTH_SOCK\n{shell.login.exports()}"
         """The successor logs in as this node does. A forwarded ssh agent would end with the connection."""
 
     def choose(self, candidates: Iterable[str], later: Sequence[str] = ()) -> str:
@@ -69,10 +68,10 @@ class Handover:
         if playground_node(self._shell.root, source) is not None:
             return ""
         lines: list[str] = []
-        script = self._environment + shlex.join(remote_command_line(self._shell.root, target, ["true"]))
+        script = self._environment + shlex.join(remote_command_line(self._shell.login, target, ["true"]))
         if (code := self._shell.stream(source, script, lines.append, REACH_TIMEOUT_S)) == 0:
             return ""
-        remedy = self._login.remedy(target, code, "\n".join(lines))
+        remedy = self._shell.login.remedy(target, code, "\n".join(lines))
         return with_remedy(f"{source} cannot reach {target}: {' '.join(lines) or 'no answer'}", remedy)
 
     def hand_over(

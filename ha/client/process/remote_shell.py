@@ -24,8 +24,9 @@ def run_on(
     A login script may have printed before the command. With `may_prompt`, ssh may ask on the terminal for a password,
     or whether to trust the host key.
     """
-    line = remote_command_line(root, node, command, may_prompt=may_prompt)
-    return output_of(root, line, node, command, data, timeout_s)
+    login = Login.read(root)
+    line = remote_command_line(login, node, command, may_prompt=may_prompt)
+    return output_of(login, line, node, command, data, timeout_s)
 
 
 def playground_node(root: Root, node: str) -> Root | None:
@@ -38,10 +39,10 @@ def playground_node(root: Root, node: str) -> Root | None:
     return Root.choose(folder)
 
 
-def remote_command_line(root: Root, node: str, command: Sequence[str], *, may_prompt: bool = False) -> list[str]:
+def remote_command_line(login: Login, node: str, command: Sequence[str], *, may_prompt: bool = False) -> list[str]:
     """Return the call of the remote shell that runs the command on the node. Raises ClientError (64)."""
     with ClientError.wrapping(LoginError, Exit.USAGE):
-        return Login.read(root).command_line(node, command, () if may_prompt else NO_PROMPTS)
+        return login.command_line(node, command, () if may_prompt else NO_PROMPTS)
 
 
 def cannot_run(program: str, node: str, error: OSError) -> ClientError:
@@ -49,7 +50,7 @@ def cannot_run(program: str, node: str, error: OSError) -> ClientError:
 
 
 def output_of(
-    root: Root, line: Sequence[str], node: str, command: Sequence[str], data: bytes, timeout_s: float
+    login: Login, line: Sequence[str], node: str, command: Sequence[str], data: bytes, timeout_s: float
 ) -> bytes:
     """Run the local process `line`, which runs the command on the node, and return its output."""
     try:
@@ -62,6 +63,6 @@ def output_of(
     if done.returncode:
         output = (done.stderr + done.stdout).decode("utf-8", "replace").strip()
         reason = output or f"{line[0]} exited with code {done.returncode}"
-        remedy = Login.read(root).remedy(node, done.returncode, output)
+        remedy = login.remedy(node, done.returncode, output)
         raise ClientError(Exit.UNAVAILABLE, f"cannot run '{' '.join(command)}' on {node}: {reason}", remedy)
     return done.stdout

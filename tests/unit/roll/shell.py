@@ -10,6 +10,7 @@ import subprocess
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.root import Root
+from ha.ssh import Login
 
 HARMLESS = ("sh", "cat", "mkdir", "flock", "setsid", "true")
 STAND_IN = """#!/bin/sh
@@ -24,6 +25,7 @@ HANGS = None
 
 class FakeShell:
     own = "n1"
+    login = Login()
 
     def __init__(self, folder):
         self.roots = {name: Root(str(folder / name)) for name in ("n1", "n2", "n3")}

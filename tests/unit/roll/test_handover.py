@@ -15,7 +15,7 @@ from ha.admin.roll.successor import Node, print_event
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.root import Root
-from ha.ssh import SSH_VARIABLE
+from ha.ssh import Login
 from tests.unit.roll.shell import HANGS
 
 JOB = Job(("echo", "it's $HOME", "%s\\n"), reboot=True)
@@ -42,8 +42,7 @@ class Lock:
 
 
 @pytest.fixture(autouse=True)
-def _own_signals_and_shell(monkeypatch):
-    monkeypatch.delenv(SSH_VARIABLE, raising=False)
+def _own_signals():
     handlers = {number: signal.getsignal(number) for number in (signal.SIGHUP, signal.SIGPIPE)}
     yield
     for number, handler in handlers.items():
@@ -106,13 +105,19 @@ def test_a_successor_that_has_not_gone_on_is_no_success(shell, handover, served)
         handover.hand_over("n2", JOB, Lock(), print, later=["n3"])
 
 
-def test_the_successor_uses_the_operators_remote_shell_without_the_forwarded_agent(shell, monkeypatch):
+def test_the_successor_uses_the_operators_remote_shell_without_the_forwarded_agent(shell):
     script = shell.roots["n2"].path("/shell")
-    script.write_text(f'echo "${SSH_VARIABLE}, agent: ${{SSH_AUTH_SOCK:-none}}"; exit 1')
-    monkeypatch.setenv(SSH_VARIABLE, f"sh {script}")
+    script.write_text('echo "$HA_SSH, $HA_SSH_USER, $1, agent: ${SSH_AUTH_SOCK:-none}, sudo: $4"; exit 1')
+    shell.login = Login(f"sh {script}", "admin")
     with pytest.raises(ClientError) as refusal:
         Handover(shell).choose(["n2"])
-    assert f"sh {script}, agent: none" in str(refusal.value)
+    assert f"sh {script}, admin, admin@n1, agent: none, sudo: sudo" in str(refusal.value)
+
+
+def test_a_successor_whose_key_is_refused_is_named_with_the_remedy(shell, handover):
+    shell.let("n2", "ssh -o BatchMode=yes -- n1 true", 255, b"root@n1: Permission denied (publickey).\n")
+    with pytest.raises(ClientError, match=r"n2 cannot reach n1: .*authorized_keys on n1, or set HA_SSH_USER"):
+        handover.choose(["n2"])
 
 
 def test_the_successor_gets_the_whole_job_and_its_progress_is_shown(shell, handover, served):
