@@ -4,21 +4,24 @@
 from __future__ import annotations
 
 import hashlib
-from pathlib import Path
+import time
+from collections.abc import Collection
 
-from ha import whole_file
 from ha.admin import keys
-from ha.admin.kit.programs import run
 from ha.admin.kit.progress import wait_while
 from ha.admin.kit.server import Server
 from ha.admin.rotation import requests
-from ha.admin.rotation.requests import ChangeKeys, Keys, Numbers, Request
+from ha.admin.rotation.corosync import Corosync, require_key_reload
+from ha.admin.rotation.offer import Offers
+from ha.admin.rotation.requests import ChangeKeys, CorosyncState, Keys, Numbers, Request
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.source.cluster_layer import is_corosync
 from ha.client.source.workers import ask
 from ha.corosync.io import conf as corosync_conf
 from ha.heartbeat.model.authkeys import AuthKeys
 from ha.heartbeat.msg import GetNodes, Nodes
+from ha.root import Root
 from ha.saved_text import ConfigError
 
 LOAD_TIMEOUT_S = 30
@@ -29,10 +32,15 @@ _CHANGED = "another command has changed the keys meanwhile"
 class Node(Server):
     REQUESTS = Request
 
-    def all_nodes(self) -> list[str]:
-        """Return the cluster's nodes. Raises ClientError while one is away."""
+    def __init__(self, root: Root, corosync: Corosync | None = None) -> None:
+        super().__init__(root)
+        self._corosync = corosync or Corosync(root)
+        self._offers = Offers(root, self._corosync)
+
+    def all_nodes(self, without: Collection[str] = ()) -> list[str]:
+        """Return the cluster's nodes. Raises ClientError while one is away that is not in `without`."""
         lines = [line for line in self.ask_heartbeat().nodes if line.kind == "normal"]
-        if away := [line.node for line in lines if line.state not in ("up", "active")]:
+        if away := [line.node for line in lines if line.state not in ("up", "active") and line.node not in without]:
             text = f"nodes are away, and could not return with the old key: {', '.join(away)}"
             raise ClientError(Exit.UNSAFE, f"{text}. ", "Start them, or remove them with `ha node delete`")
         return [line.node for line in lines]
@@ -42,23 +50,53 @@ class Node(Server):
 
     @ClientError.wrapping(ConfigError, Exit.CONFIGURATION)
     def serve(self, request: Request) -> object:
-        self.all_nodes()
         match request:
-            case requests.GetKeys():
+            case requests.UsesCorosync():
+                return is_corosync(self._root)
+            case requests.GetKeys(without):
+                self.all_nodes(without)
                 known = keys.load(self._root)
                 self._await_use(_numbers(known))
-                return Keys(_numbers(known), next(key.method for key in known.keys if key.number == known.signing))
+                return Keys(_numbers(known), known.signing_key().method)
             case ChangeKeys():
+                self.all_nodes(request.without)
                 self._change(request)
+            case requests.CheckCorosync(wants_state=True):
+                running = self._corosync.status()
+                has_offer = self._offers.pending() is not None
+                return CorosyncState(self._digest(), running.node_id, running.members, has_offer, time.monotonic())
+            case requests.OfferKey() | requests.LoadOffer() | requests.AwaitOffer() | requests.EndOffer():
+                self._serve_offer(request)
+            case _:
+                return self._serve_as_0_3_0(request)
+        return None
+
+    def _serve_offer(self, request: requests.OfferRequest) -> None:
+        match request:
+            case requests.OfferKey(key, deadline_s, reloads):
+                self._offers.make(key, deadline_s)
+                if reloads:
+                    self._offers.load(deadline_s)
+            case requests.LoadOffer(deadline_s):
+                self._offers.load(deadline_s)
+            case requests.AwaitOffer(key):
+                self._offers.await_use(key)
+            case requests.EndOffer():
+                self._offers.end()
+
+    def _serve_as_0_3_0(self, request: requests.CheckCorosync | requests.RequestOf030) -> str | None:
+        self.all_nodes()
+        self._offers.require_none()
+        match request:
             case requests.CheckCorosync():
-                return self._check_corosync()
+                return self._digest()
             case requests.StoreCorosyncKey(key):
-                whole_file.replace(self._corosync_key(), key, mode=0o400)
+                self._corosync.store_key(key)
             case requests.VerifyCorosyncKey(key):
-                if self._corosync_key().read_bytes() != key:
+                if self._corosync.stored_key() != key:
                     raise ClientError(Exit.TRY_AGAIN, _CHANGED)
             case requests.ReloadCorosync():
-                run("corosync-cfgtool", "-R")
+                self._corosync.reload()
         return None
 
     def _change(self, change: ChangeKeys) -> None:
@@ -80,35 +118,13 @@ class Node(Server):
             raise ClientError(Exit.UNIMPLEMENTED, "the node still runs an earlier release: ", remedy)
         return Numbers(answer.signing_key, frozenset(answer.accepted_keys))
 
-    def _check_corosync(self) -> str:
+    def _digest(self) -> str:
         conf = corosync_conf.read(self._root)
         if conf.mistakes:
             raise ClientError(Exit.CONFIGURATION, f"corosync cannot be reloaded: {conf.mistakes[0]}")
         require_key_reload(conf)
         shared = sorted(item for item in conf.values.items() if item[0].startswith(("totem.", "nodelist.", "quorum.")))
         return hashlib.sha256(repr(shared).encode()).hexdigest()
-
-    def _corosync_key(self) -> Path:
-        named = corosync_conf.keys(self._root).get("totem.keyfile")
-        return Path("/", named) if named else self._root.corosync_authkey
-
-
-def require_key_reload(conf: corosync_conf.Conf) -> None:
-    """Raise ClientError unless a running corosync with this configuration can load a new key file."""
-    values = conf.values
-    digest = values.get("totem.crypto_hash", "sha256" if values.get("totem.secauth") == "on" else "none")
-    if digest == "none":
-        reason, remedy = "corosync uses none", "set crypto_cipher and crypto_hash in corosync.conf"
-    elif "totem.key" in values and "totem.keyfile" not in values:
-        reason, remedy = (
-            "it is written in corosync.conf",
-            "change it there on every node, then run: corosync-cfgtool -R",
-        )
-    elif conf.host.release() < (3, 1):
-        reason, remedy = "corosync before 3.1 reads it only at its start", "stop the cluster, and use corosync-keygen"
-    else:
-        return
-    raise ClientError(Exit.UNIMPLEMENTED, f"the key cannot be rotated, because {reason}: ", remedy)
 
 
 def _numbers(known: AuthKeys) -> Numbers:

@@ -15,8 +15,14 @@ class Numbers(Struct, frozen=True):
     accepted: frozenset[int]
 
 
+class UsesCorosync(Struct, frozen=True, tag=True):
+    """The answer is a bool."""
+
+
 class GetKeys(Struct, frozen=True, tag=True):
-    """The answer is Keys. It fails while a node is away."""
+    """The answer is Keys. It fails while a node other than those in `without` is away."""
+
+    without: frozenset[str] = frozenset()
 
 
 class Keys(Struct, frozen=True):
@@ -31,13 +37,57 @@ class ChangeKeys(Struct, frozen=True, tag=True):
     before: Numbers
     after: Numbers
     new: Key
+    without: frozenset[str] = frozenset()
 
 
 class CheckCorosync(Struct, frozen=True, tag=True):
-    """The answer is a digest of corosync's settings. It fails while a node is away, or if a reload cannot work."""
+    """The answer is CorosyncState. It fails if a reload cannot work.
+
+    Without `wants_state`, and from release 0.3.0, the answer is only the digest, and it fails while a node is away.
+    """
+
+    wants_state: bool = False
+
+
+class CorosyncState(Struct, frozen=True):
+    digest: str
+    """Of the settings that must be the same on all nodes."""
+    node_id: int
+    members: frozenset[int]
+    """The nodes that this node's corosync is in contact with, and itself."""
+    has_offer: bool
+    clock_s: float
+    """The node's monotonic clock, to which the deadlines of the next requests refer."""
+
+
+class OfferKey(Struct, frozen=True, tag=True):
+    """Put the key into corosync's key file. The node restores the former key unless corosync loads this one in time."""
+
+    key: bytes
+    deadline_s: float
+    reloads: bool = False
+    """Also do what LoadOffer does, so that no time passes between the two."""
+
+
+class LoadOffer(Struct, frozen=True, tag=True):
+    """Make corosync read its files again, on this node and on all that it is in contact with."""
+
+    deadline_s: float
+
+
+class AwaitOffer(Struct, frozen=True, tag=True):
+    """Wait until corosync uses only this key."""
+
+    key: bytes
+
+
+class EndOffer(Struct, frozen=True, tag=True):
+    """Restore the former key now, unless corosync has loaded the offered one. No reload may be pending."""
 
 
 class StoreCorosyncKey(Struct, frozen=True, tag=True):
+    """This request and the next two are those of release 0.3.0."""
+
     key: bytes
 
 
@@ -49,4 +99,6 @@ class ReloadCorosync(Struct, frozen=True, tag=True):
     """Make corosync read its files again on all nodes."""
 
 
-Request: TypeAlias = GetKeys | ChangeKeys | CheckCorosync | StoreCorosyncKey | VerifyCorosyncKey | ReloadCorosync
+RequestOf030: TypeAlias = StoreCorosyncKey | VerifyCorosyncKey | ReloadCorosync
+OfferRequest: TypeAlias = OfferKey | LoadOffer | AwaitOffer | EndOffer
+Request: TypeAlias = UsesCorosync | GetKeys | ChangeKeys | CheckCorosync | OfferRequest | RequestOf030

@@ -6,34 +6,42 @@ then all refuse the others. The rule holds after each request, so a rotation nee
 next one begins with another new key. A node changes its keys only from the state that the coordinator has seen, so of
 two rotations at the same time at most one gets to the end.
 
-corosync takes the same three steps by itself when it reloads a changed key.
+The rule also holds for the key files, so a node that loses its power returns by itself. `corosync_steps` has the
+rotation on corosync.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 
-from ha.admin.keys import free_number
+from ha.admin import keys
 from ha.admin.kit.peers import Peers, require_reachable
 from ha.admin.kit.progress import Report
 from ha.admin.kit.shell import Shell
 from ha.admin.rotation import requests
+from ha.admin.rotation.corosync import key_reload_obstacle
+from ha.admin.rotation.corosync_steps import CorosyncRotation
 from ha.admin.rotation.requests import Keys, Numbers
-from ha.admin.setup import corosync
 from ha.admin.setup.keys import GENERATED, new_key
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.source.cluster_layer import is_corosync
+from ha.corosync.io import conf as corosync_conf
 from ha.heartbeat.model.authkeys import Method
+from ha.root import Root
+from ha.saved_text import ConfigError
 
 
 class Rotation:
-    def __init__(self, shell: Shell, nodes: Sequence[str], method: Method | None) -> None:
+    def __init__(
+        self, shell: Shell, nodes: Sequence[str], method: Method | None, without: Collection[str] = ()
+    ) -> None:
         """Check the nodes and choose the key. Without `method`, the present one stays unless it is Heartbeat 3's."""
         require_reachable(shell, nodes)
-        self._peers = Peers(shell, "rotation")
-        found = self._peers.ask_all(dict.fromkeys(nodes, requests.GetKeys()), Keys)
+        self._peers, self._without = Peers(shell, "rotation"), frozenset(without)
+        found = self._peers.ask_all(dict.fromkeys(nodes, requests.GetKeys(self._without)), Keys)
         self._numbers: Mapping[str, Numbers] = {name: each.numbers for name, each in found.items()}
-        number = free_number({number for each in self._numbers.values() for number in each.accepted}, "authkeys")
+        number = keys.free_number({number for each in self._numbers.values() for number in each.accepted}, "authkeys")
         present = found[shell.own].method
         self.key = new_key(number, method or (present if present in GENERATED else GENERATED[0]))
 
@@ -46,24 +54,28 @@ class Rotation:
         self._change(lambda _: Numbers(new, frozenset({new})))
 
     def _change(self, step: Callable[[Numbers], Numbers]) -> None:
-        changes = {name: requests.ChangeKeys(old, step(old), self.key) for name, old in self._numbers.items()}
+        changes = {
+            name: requests.ChangeKeys(old, step(old), self.key, self._without) for name, old in self._numbers.items()
+        }
         self._peers.ask_all(changes, object)
         self._numbers = {name: each.after for name, each in changes.items()}
 
 
-class CorosyncRotation:
-    def __init__(self, shell: Shell, nodes: Sequence[str]) -> None:
-        """Check the nodes."""
-        require_reachable(shell, nodes)
-        self._peers, self._nodes = Peers(shell, "rotation"), nodes
-        digests = self._peers.send(requests.CheckCorosync(), nodes)
-        if others := [name for name, digest in digests.items() if digest != digests[shell.own]]:
-            text = f"corosync.conf differs between {shell.own} and {', '.join(others)}, so corosync cannot be reloaded"
-            raise ClientError(Exit.CONFIGURATION, f"{text}: ", "copy the right file to all nodes")
+def rotate(shell: Shell, nodes: Sequence[str], report: Report, *, without: Collection[str] = ()) -> None:
+    """Make `nodes`, which include `shell.own`, use only a new key. The caller holds the cluster-wide lock.
 
-    def run(self, report: Report) -> None:
-        key = corosync.new_key()
-        self._peers.send(requests.StoreCorosyncKey(key), self._nodes)
-        self._peers.send(requests.VerifyCorosyncKey(key), self._nodes)
-        report("all nodes have stored the new key")
-        self._peers.ask(self._peers.own, requests.ReloadCorosync(), object)
+    `without` has all other nodes of the cluster. They must be down, are not contacted, and cannot join afterwards.
+    """
+    if Peers(shell, "rotation").ask(shell.own, requests.UsesCorosync(), bool):
+        CorosyncRotation(shell, nodes).run(report)
+    else:
+        Rotation(shell, nodes, None, without).run(report)
+
+
+def why_no_rotation(root: Root) -> str:
+    """Return a clause that explains why `rotate` cannot lock a machine out of this node's cluster, or ""."""
+    if is_corosync(root):
+        with ClientError.wrapping(ConfigError, Exit.CONFIGURATION):
+            obstacle = key_reload_obstacle(corosync_conf.read(root))
+        return obstacle[0] if obstacle else ""
+    return "authkeys uses the method crc, which has no key" if keys.load(root).signing_key().method == "crc" else ""

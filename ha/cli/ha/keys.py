@@ -9,12 +9,14 @@ import click
 
 from ha.admin import keys as key_file
 from ha.admin import lifecycle
-from ha.admin.kit.lock import cluster_lock
+from ha.admin.kit.lock import OPTIONAL_TIMEOUT_S, cluster_lock
+from ha.admin.kit.peers import on_each
 from ha.admin.kit.progress import unfinished
 from ha.admin.kit.server import require_root
 from ha.admin.kit.shell import Shell
+from ha.admin.rotation.corosync_steps import CorosyncRotation
 from ha.admin.rotation.node import Node
-from ha.admin.rotation.steps import CorosyncRotation, Rotation
+from ha.admin.rotation.steps import Rotation
 from ha.admin.setup.keys import GENERATED, HEADER, new_keys
 from ha.cli.ha.conventions import Verbs, examples, output_option, root_option, warn_if_given
 from ha.cli.ha.remote_node import show_new_key
@@ -59,14 +61,18 @@ def rotate(method: Method | None, dry_run: bool, root: Root) -> None:
     """Give all nodes a new key, without interrupting the cluster.
 
     All nodes must be online; the others are reached by ssh (or HA_SSH). Afterwards every former key is refused. If the
-    command is interrupted, run it again. The key of the remote nodes stays as it is.
+    command is interrupted, run it again. That also brings back a node that has booted with the wrong key meanwhile.
+    The key of the remote nodes stays as it is.
     """
     require_running_cluster("ha keys rotate")
     require_root(root)
     shell, active = Shell(root, root.node_name()), lifecycle.active_nodes(root)
     with cluster_lock(shell, "ha keys rotate", dry_run=dry_run) as lock:
         lock.check(active)  # first, because a roll may be why a node is away
-        lock.require_free(nodes := Node(root).all_nodes())
+        # On corosync, a node that is away but answers may have booted with another key, which the rotation replaces.
+        away = set(lifecycle.configured_nodes(root)) - set(active) if is_corosync(root) else set()
+        answering, _ = on_each(lambda node: shell.run(node, "ha", "--version", timeout_s=OPTIONAL_TIMEOUT_S), away)
+        lock.require_free(nodes := Node(root).all_nodes(without=answering))
         rotation: Rotation | CorosyncRotation
         with terminal.progress("checking all nodes"):
             if is_corosync(root):
@@ -80,7 +86,7 @@ def rotate(method: Method | None, dry_run: bool, root: Root) -> None:
         if dry_run:
             terminal.line(f"{key} would replace all others on {', '.join(nodes)}")
             return
-        with unfinished(lambda: "The former key is still valid. "), terminal.progress("changing the key"):
+        with unfinished(lambda: "The former key may still be valid. "), terminal.progress("changing the key"):
             rotation.run(terminal.line)
     terminal.line(f"{key} has replaced all others on {', '.join(nodes)}")
 

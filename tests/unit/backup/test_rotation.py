@@ -83,7 +83,9 @@ def test_nothing_changes_while_a_node_is_away(old, shell, fault):
     assert old.files() == before
 
 
-@pytest.mark.parametrize(("totem", "cause"), [("", "uses none"), ("secauth: on\nkey: abc", "written in corosync.conf")])
+@pytest.mark.parametrize(
+    ("totem", "cause"), [("", "uses no key"), ("secauth: on\nkey: abc", "written in corosync.conf")]
+)
 def test_corosync_needs_a_key_file(totem, cause):
     with pytest.raises(ClientError, match=cause):
         node.require_key_reload(Conf(f"totem {{\nversion: 2\n{totem}\n}}\n", "corosync.conf"))
