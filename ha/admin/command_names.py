@@ -90,6 +90,11 @@ def names(installation: Installation) -> list[Name]:
     return [Name(path, _provider(installation.root, path)) for path in _targets(installation)]
 
 
+def is_switched(root: Root) -> bool:
+    """Return True if the system's names lead to an installation of Heartbeat."""
+    return root.path(ANCHOR).is_symlink()
+
+
 def switch(installation: Installation, *, dry_run: bool = False) -> list[str]:
     """Point the system's names at this installation. Return the paths that change. Raises ClientError."""
     root = installation.root

@@ -42,7 +42,7 @@ LIMITS: dict[str, tuple[tuple[str, str, str, str], ...]] = {
         ("haresources.model.haresources.MAX_GROUPS", "groups", "haresources", REFUSED),
         ("config.form.reading.MAX_FORM_BYTES", "bytes", "a YAML configuration", REFUSED),
         ("config.form.reading.MAX_ALIASED_VALUES", "values", "what its aliases repeat", REFUSED),
-        ("admin.backup.node_files.MAX_BACKUP_BYTES", "bytes", "a backup of the cluster", REFUSED),
+        ("admin.backup.archive.MAX_BACKUP_BYTES", "bytes", "a backup of the cluster", REFUSED),
         ("runner.secrets.MAX_SECRET_BYTES", "bytes", "a secret of cibsecret", REFUSED),
         ("remote.io.key.MAX_KEY_BYTES", "bytes", "/etc/pacemaker/authkey", REFUSED),
         ("environment.files.MAX_FILE_BYTES", "bytes", "an environment file", "skipped"),

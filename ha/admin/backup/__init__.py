@@ -10,9 +10,8 @@ The command's node coordinates, with requests that can be repeated:
 On each node:
 
     node            serves the requests
-    node_files      which files belong to the cluster; reads, writes and removes them
+    removing        removes the files that `ha.admin.node_copy` lists, and the state
     stored_state    the CIB and the node list on disk
-    services        starts, stops and enables the cluster software
     addresses       where a node can be reached, and whether a node of the original cluster answers there
     probing         asks the agents whether resources still run
 """

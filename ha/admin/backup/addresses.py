@@ -19,11 +19,11 @@ import time
 from collections.abc import Iterator
 from ipaddress import ip_address
 from pathlib import Path
-from typing import Annotated
 
 import msgspec
 
 from ha.admin.kit.programs import run
+from ha.admin.node_copy.model import Endpoint
 from ha.admin.setup.own import interface_of, interface_towards
 from ha.admin.setup.plan import Address
 from ha.config.convert.corosync import DEFAULT_PORT as COROSYNC_PORT
@@ -40,15 +40,6 @@ SSH_PORT = 22
 _ARP, _IPV4, _ETHERNET = 0x0806, 0x0800, 1
 _ARP_PACKET = struct.Struct("!HHBBH6s4s6s4s")
 _RING_ADDRESS = re.compile(r"nodelist\.node\.\d+\.ring(\d)_addr")
-
-
-class Endpoint(msgspec.Struct, frozen=True):
-    address: str
-    port: Annotated[int, msgspec.Meta(ge=1, le=65535)]
-    is_required: bool = False
-    """The node's settings have this very address, so a new machine needs it."""
-    group: str = ""
-    """The multicast group to which the node sends."""
 
 
 def own_endpoints(root: Root, ha_cf: HaCf) -> tuple[Endpoint, ...]:

@@ -9,7 +9,6 @@ from __future__ import annotations
 import hashlib
 import os
 import re
-from ipaddress import ip_address
 from pathlib import Path
 from typing import Annotated
 
@@ -17,9 +16,7 @@ import msgspec
 from msgspec import Meta, Struct
 
 from ha import __version__, whole_file
-from ha.admin.backup.addresses import Endpoint
-from ha.admin.backup.node_files import MAX_BACKUP_BYTES, Entry, check_paths
-from ha.admin.backup.services import Unit
+from ha.admin.node_copy import NodeCopy
 from ha.admin.setup.placing import NewFile, PlacingError, place
 from ha.ccm.msg import NodeList
 from ha.client.errors import ClientError
@@ -28,22 +25,10 @@ from ha.rmd.io.mode import ClusterLayer
 
 MAGIC = "ha-cluster-backup"
 FORMAT = 1
+MAX_BACKUP_BYTES = 256 * 1024 * 1024
 _HEADER = re.compile(rf"{MAGIC} ([0-9]{{1,9}}) (\S*)\s*".encode())
 
 NodeName = Annotated[str, Meta(pattern=r"\A\w[^\s/\x00]*\Z")]
-
-
-class NodeCopy(Struct, frozen=True):
-    """What belongs to one node."""
-
-    entries: tuple[Entry, ...]
-    endpoints: tuple[Endpoint, ...] = ()
-    enabled_units: tuple[Unit, ...] = ()
-
-    def __post_init__(self) -> None:
-        check_paths(self.entries)
-        for endpoint in self.endpoints:
-            ip_address(endpoint.address)
 
 
 class Shared(Struct, frozen=True):

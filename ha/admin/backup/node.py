@@ -16,14 +16,16 @@ from lxml import etree
 from msgspec.structs import replace
 
 from ha import node_config, whole_file
-from ha.admin.backup import addresses, node_files, probing, requests, stored_state
-from ha.admin.backup.archive import NodeCopy, Shared
-from ha.admin.backup.node_files import Entry
+from ha.admin import node_copy
+from ha.admin.backup import addresses, probing, removing, requests, stored_state
+from ha.admin.backup.archive import Shared
 from ha.admin.backup.requests import Content, Description, Destruction, Inspection, NodeBackup, Request
-from ha.admin.backup.services import Services
+from ha.admin.kit import systemd
 from ha.admin.kit.cib_text import view
 from ha.admin.kit.server import Server, load_record, store_record
 from ha.admin.kit.shell import own_name
+from ha.admin.node_copy import HA_CF, NODEINFO, Entry, NodeCopy, PathError
+from ha.admin.services import Services
 from ha.admin.setup.own import with_own_interfaces
 from ha.admin.setup.plan import PlanError
 from ha.cib.io import pacemaker_folder
@@ -53,7 +55,7 @@ class Node(Server):
         try:
             self._services.require_no_pacemaker()
             return self._serve(request)
-        except (ConfigError, DirectoryError, HaCfError, PlanError, node_files.PathError, msgspec.DecodeError) as error:
+        except (ConfigError, DirectoryError, HaCfError, PlanError, PathError, msgspec.DecodeError) as error:
             raise ClientError(Exit.CONFIGURATION, str(error)) from error
 
     def name(self) -> str:
@@ -120,7 +122,7 @@ class Node(Server):
             view_number=membership.promised,
         )  # fmt: skip
         endpoints = addresses.own_endpoints(root, settings) if settings else ()
-        copy = NodeCopy(node_files.read(root, layer, settings), endpoints, self._services.enabled_units(layer))
+        copy = replace(node_copy.read_copy(root), endpoints=endpoints)
         return Content(cluster, copy, self._services.is_running(), self._services.has_quorum(), mistake)
 
     # Restore ---------------------------------------------------------------------------------------------------------
@@ -138,13 +140,14 @@ class Node(Server):
             if found := self._in_the_way(backup):
                 return Inspection("occupied", (f"there is a cluster here already: {', '.join(map(str, found))}",))
         missing = (each.address for each in copy.endpoints if each.is_required and not is_own_address(each.address))
-        obstacles = (
+        obstacles = [
             *(f"this machine lacks the node's address {address}: set it up first" for address in missing),
-            *node_files.obstacles(root, self._adapted(backup)),
-            *self._services.obstacles(backup.cluster.layer, copy.enabled_units),
-        )
+            *node_copy.obstacles(root, self._adapted(backup), backup.cluster.layer),
+        ]
+        if backup.cluster.layer == "corosync" and not systemd.has_units(root):
+            obstacles.append("a cluster on corosync is restored only with systemd, which has to restart corosync")
         signs = map(addresses.sign_of_original, copy.endpoints if seeks_original else ())
-        return Inspection("empty", obstacles, tuple(filter(None, signs)))
+        return Inspection("empty", tuple(obstacles), tuple(filter(None, signs)))
 
     def _is_half_written(self, backup: NodeBackup) -> bool:
         """Return True if this restore has begun here, and the node has not run since."""
@@ -161,14 +164,14 @@ class Node(Server):
             ]
         return [*self._cluster_files(), *filter(Path.exists, paths)]
 
-    def _adapted(self, backup: NodeBackup) -> list[Entry]:
+    def _adapted(self, backup: NodeBackup) -> NodeCopy:
         """Return the node's files for this machine, whose host name and interface names may be new."""
         entries = {each.path: each for each in backup.copy.entries}
         if self._root.node_name(anew=True) != backup.node:
-            entries[node_files.NODEINFO] = Entry(node_files.NODEINFO, f"{backup.node}\n".encode())
-        if ha_cf := entries.get(node_files.HA_CF):
+            entries[NODEINFO] = Entry(NODEINFO, f"{backup.node}\n".encode())
+        if ha_cf := entries.get(HA_CF):
             entries[ha_cf.path] = replace(ha_cf, data=with_own_interfaces(self._root, ha_cf.data or b""))
-        return list(entries.values())
+        return replace(backup.copy, entries=tuple(entries.values()))
 
     def _write(self, backup: NodeBackup) -> list[str]:
         root, cluster = self._root, backup.cluster
@@ -180,7 +183,7 @@ class Node(Server):
         if cluster.cib is not None:
             stored_state.store_membership(root, cluster.node_list, cluster.view_number)
             stored_state.store_cib(root, cluster.cib)
-        notes = node_files.write(root, self._adapted(backup))
+        notes = node_copy.install(root, self._adapted(backup))
         if cluster.cib is not None:  # without maintenance mode, a reboot would start the resources
             self._services.enable(backup.copy.enabled_units)
         return notes
@@ -213,7 +216,7 @@ class Node(Server):
     def _remove(self) -> None:
         if destruction := self._destruction():
             self._services.disable(destruction.layer)
-            node_files.remove(self._root, destruction.layer, keep=self._destruction_record)
+            removing.remove(self._root, destruction.layer, keep=self._destruction_record)
             self._destruction_record.unlink()
 
 

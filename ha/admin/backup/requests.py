@@ -7,9 +7,10 @@ from typing import Literal, TypeAlias
 
 from msgspec import Struct, field
 
-from ha.admin.backup.archive import NodeCopy, Shared
+from ha.admin.backup.archive import Shared
 from ha.admin.kit.peers import Peers
 from ha.admin.kit.shell import Shell
+from ha.admin.node_copy import NodeCopy
 from ha.client.process.remote_shell import TIMEOUT_S
 from ha.rmd.io.mode import ClusterLayer
 

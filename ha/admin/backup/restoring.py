@@ -11,14 +11,14 @@ from lxml import etree
 from msgspec.structs import replace
 
 from ha.admin import lifecycle
-from ha.admin.backup.archive import Backup, NodeCopy, identity
-from ha.admin.backup.node_files import CERTIFICATES, HA_CF, NODEINFO
+from ha.admin.backup.archive import Backup, identity
 from ha.admin.backup.requests import AwaitOnline, Inspect, Inspection, NodeBackup, Start, Write, peers_of
 from ha.admin.backup.stored_state import lasting_part
 from ha.admin.kit.cib_text import absent_nodes
 from ha.admin.kit.peers import refuse, require_reachable
 from ha.admin.kit.progress import Report
 from ha.admin.kit.shell import Shell
+from ha.admin.node_copy import HA_CF, NodeCopy, for_another_node
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.proposals import Proposal, Proposer, proposes
@@ -75,14 +75,15 @@ def _copy_for(name: str, backup: Backup) -> NodeCopy:
     if name in backup.copies:
         return backup.copies[name]
     donor, copy = next(iter(backup.copies.items()))
-    entries = [each for each in copy.entries if not each.path.startswith((NODEINFO, CERTIFICATES))]
+    lent = for_another_node(copy)
+    entries = list(lent.entries)
     for ha_cf in [each for each in entries if each.path == HA_CF]:
         if b"bindaddr" in (ha_cf.data or b""):
             text = f"the backup lacks the files of {name}, and the ha.cf of {donor} has a bindaddr: "
             raise ClientError(Exit.DATA_ERROR, text, "use an earlier backup")
         if backup.cluster.node_list and name.encode() not in (ha_cf.data or b"").lower().split():
             entries[entries.index(ha_cf)] = replace(ha_cf, data=(ha_cf.data or b"") + b"\nautojoin any\n")
-    return NodeCopy(tuple(entries), enabled_units=copy.enabled_units)
+    return replace(lent, entries=tuple(entries))
 
 
 @proposes

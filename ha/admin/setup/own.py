@@ -117,13 +117,18 @@ def adapt_to_newcomer(text: str, ha_cf: HaCf, bind: Address | None) -> str:
 
 def interface_towards(address: str) -> str:
     """Return the interface through which the kernel routes packets to this address."""
+    return interface_of(Address(address_towards(address)))
+
+
+def address_towards(address: str) -> str:
+    """Return the address from which this machine sends packets to that one. Raises PlanError."""
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     with socket.socket(family, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC) as probe:
         try:
             probe.connect((address, 9))  # sends nothing
         except OSError as error:
             raise PlanError(f"this machine has no way to {address}, a node of the cluster: {error.strerror}") from error
-        return interface_of(Address(str(probe.getsockname()[0])))
+        return str(probe.getsockname()[0])
 
 
 def _lines(text: str) -> list[str]:

@@ -10,11 +10,11 @@ import click
 
 from ha.admin.backup import archive, destroying, restoring, saving
 from ha.admin.backup.node import Node
-from ha.admin.backup.services import Services
 from ha.admin.kit.lock import cluster_lock
 from ha.admin.kit.progress import unfinished
 from ha.admin.kit.server import require_root
 from ha.admin.kit.shell import Shell, playground_folder
+from ha.admin.services import Services
 from ha.cli.ha.changing import ask_to_go_ahead, carry_out, show_plan
 from ha.cli.ha.command_line import UsageError
 from ha.cli.ha.conventions import DEFAULT_TIMEOUT, Duration, Mode, examples, root_option, warn_if_given

@@ -30,8 +30,12 @@ def apply(root: Root, content: KeyFileContent) -> KeyFileContent:
         "all of it. Rotate the keys when all nodes are upgraded: ha keys --help"
         for number in kept
     )
-    keys = AuthKeys(content.keys.signing, tuple(kept.get(key.number, key) for key in content.keys.keys))
-    return replace(content, keys=keys, warnings=(*content.warnings, *warnings))
+    return replace(content, keys=_with(content.keys, kept), warnings=(*content.warnings, *warnings))
+
+
+def keys_in_use(content: KeyFileContent, digests: bytes) -> AuthKeys:
+    """Return the keys as a node uses them whose record has this content."""
+    return _with(content.keys, {key.number: key for key in _listed(content, digests)})
 
 
 def record(root: Root, content: KeyFileContent) -> None:
@@ -54,10 +58,17 @@ def _kept(root: Root, content: KeyFileContent) -> tuple[Key, ...]:
     if not content.cut:
         return ()
     try:
-        digests = (root.state("heartbeat") / RECORD).read_bytes().split()
+        return _listed(content, (root.state("heartbeat") / RECORD).read_bytes())
     except FileNotFoundError:
         return content.cut if _has_state(root) else ()
-    return tuple(key for key in content.cut if _digest(content, key).encode() in digests)
+
+
+def _listed(content: KeyFileContent, digests: bytes) -> tuple[Key, ...]:
+    return tuple(key for key in content.cut if _digest(content, key).encode() in digests.split())
+
+
+def _with(keys: AuthKeys, cut: dict[int, Key]) -> AuthKeys:
+    return AuthKeys(keys.signing, tuple(cut.get(key.number, key) for key in keys.keys))
 
 
 def _has_state(root: Root) -> bool:

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from ha.admin.backup import destroying, restoring, stored_state
 from ha.admin.backup.node import Node
-from ha.admin.backup.services import Services
+from ha.admin.services import Services
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.playground.layout import free_udp_ports

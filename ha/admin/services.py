@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator
 from typing import Literal, TypeAlias
 
 from ha.admin import lifecycle
+from ha.admin.command_names import PACKAGE
 from ha.admin.kit import systemd
 from ha.admin.kit.shell import Shell
 from ha.client import nodes
@@ -51,11 +52,11 @@ class Services:
 
     def obstacles(self, layer: ClusterLayer, units: Iterable[Unit]) -> Iterator[str]:
         """Yield the reasons why `enable` or `start` would fail."""
-        if self._has_units:
-            missing = (unit for unit in sorted({layer, *units}) if self._state(unit) in ("", "masked"))
-            yield from (f"{unit}.service is missing or masked: install or unmask it" for unit in missing)
-        elif layer == "corosync":
-            yield "a cluster on corosync is restored only with systemd, which has to restart corosync"
+        for unit in sorted({layer, *units}) if self._has_units else ():
+            if (state := self._state(unit)) == "masked":
+                yield f"{unit}.service is masked: run `systemctl unmask {unit}`"
+            elif not state:
+                yield f"{unit}.service is missing: install the package {PACKAGE if unit == 'heartbeat' else unit}"
 
     def enable(self, units: Iterable[Unit]) -> None:
         self._systemctl("enable", *units)

@@ -1,0 +1,31 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What makes a machine a node, apart from the CIB. Backup, restore, `join` and the commands for nodes all use it.
+
+    installing      puts a copy on this machine
+    reading         takes a copy of this node
+    lending         turns a node's copy into one for another node, and adapts that to its machine
+    model           a copy, and which paths it may hold
+    named           the files elsewhere that the settings name
+    places          the list of files and folders
+
+Paths in a copy are those of a machine, without the root directory. A copy holds no links, but what they lead to.
+"""
+
+from ha.admin.node_copy.installing import install, obstacles
+from ha.admin.node_copy.lending import for_another_node
+from ha.admin.node_copy.model import Entry, NodeCopy, PathError
+from ha.admin.node_copy.places import COROSYNC_CONF, HA_CF, NODEINFO
+from ha.admin.node_copy.reading import read_copy
+
+__all__ = [
+    "COROSYNC_CONF",
+    "HA_CF",
+    "NODEINFO",
+    "Entry",
+    "NodeCopy",
+    "PathError",
+    "for_another_node",
+    "install",
+    "obstacles",
+    "read_copy",
+]
