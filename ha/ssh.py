@@ -2,8 +2,8 @@
 """How a command runs as root on another node. No other module names ssh or sudo as a program.
 
 HA_SSH names the remote shell, and HA_SSH_USER an account that works through sudo. Each comes from the environment, or
-else from /etc/default/heartbeat, because `sudo ha ...` drops the environment. ha.client.process.remote_shell runs the
-calls that are made here.
+else from /etc/default/heartbeat, because `sudo ha ...` drops the environment. The client's commands run the calls
+with ha.client.process.remote_shell. Shell scripts use `python -m ha.ssh HOST COMMAND...`.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ from __future__ import annotations
 import os
 import re
 import shlex
+import subprocess
 import sys
 from collections.abc import Sequence
 
@@ -45,7 +46,7 @@ _REMEDIES = (
     (1, "must have a tty to run sudo", "add this line to sudoers on {host}: Defaults:{user} !requiretty"),
     (1, r"(?m)^sudo(-rs)?: .*(is required|I'm afraid)|is not in the sudoers file|is not allowed to (execute|run sudo)",
      "add this line to sudoers on {host}: {user} ALL=(root) NOPASSWD: ALL"),
-    (127, r"\bha: (command )?not found", "install Heartbeat on {host}"),
+    (127, r"\bha(-postgresql)?: (command )?not found", "install Heartbeat on {host}"),
 )  # fmt: skip
 """An exit code, a pattern in the output, and the remedy. Sources: OpenSSH 9.2, sudo 1.9.13 and sudo-rs 0.2."""
 
@@ -84,6 +85,21 @@ class Login(Struct, frozen=True):
             command = [*_SUDO, "sh", "-c", _AS_AFTER_LOGIN, "sh", own_commands, *command]
         return [*(self.shell.split() or ["ssh", *ssh_options, "--"]), target, *map(shlex.quote, command)]
 
+    def run_attached(self, host: str, command: Sequence[str], data: bytes | None = None) -> None:
+        """Run a command without a time limit, and show its output. Its input is `data`, or that of this process.
+
+        Raises Error if it fails. The error has a remedy only if the login is the cause.
+        """
+        line = self.command_line(host, command, (*NO_PROMPTS, "-o", "ConnectTimeout=10"))
+        try:
+            done = subprocess.run(line, input=data, stderr=subprocess.PIPE, check=False)
+        except OSError as error:
+            raise Error(f"cannot run {line[0]} to reach {host}: {error.strerror}") from error
+        messages = done.stderr.decode(errors="replace")
+        sys.stderr.write(messages)
+        if code := done.returncode:
+            raise Error(f"the command on {host} failed with exit code {code}", self.remedy(host, code, messages))
+
     def remedy(self, host: str, code: int | None, output: str) -> str:
         """Return what to do about a call that ended with this code and output, or "" if the login is not the cause."""
         target = self._target(host)
@@ -102,3 +118,10 @@ class Login(Struct, frozen=True):
 
 def is_user_name(name: str) -> bool:
     return _USER_NAME.fullmatch(name) is not None
+
+
+if __name__ == "__main__":
+    try:
+        Login.read(Root.choose()).run_attached(sys.argv[1], sys.argv[2:])
+    except Error as failure:
+        sys.exit(str(failure))

@@ -50,6 +50,7 @@ from ha.pe.io.collector import paused_collector
 from ha.root import Root
 from ha.runner.secrets import MAGIC, SecretError, check
 from ha.saved_text import ConfigError, decoded_with_raw_bytes
+from ha.ssh import REQUIREMENT
 from ha.whole_file import read_text
 
 MAX_LISTED_ERRORS = 30
@@ -252,7 +253,7 @@ def store_values(root: Root, entries: Sequence[stored_secrets.Entry], cib: Eleme
     delivery = stored_secrets.send(root, cib, entries)
     if delivery.failed:
         reasons = "; ".join(delivery.failed.values())
-        remedy = "Secrets travel by ssh, so root needs to log in on the other nodes without a password"
+        remedy = f"To send secrets to the other nodes, {REQUIREMENT}"
         raise ClientError(Exit.ERROR, f"cannot send the secrets ({reasons}); the configuration is unchanged. ", remedy)
     return tuple(f"node {node} is offline and lacks the new secrets; when it is back, run: cibsecret sync"
                  for node in delivery.offline)  # fmt: skip

@@ -6,9 +6,7 @@ from __future__ import annotations
 import argparse
 import os
 import secrets
-import shlex
 import shutil
-import subprocess
 import sys
 from pathlib import Path
 from typing import NamedTuple
@@ -20,6 +18,8 @@ from ha.postgresql.cluster import run_tool
 from ha.postgresql.positions import primary_of
 from ha.postgresql.replica import IS_CAUGHT_UP, rewind_marker, timestamp
 from ha.postgresql.server import CONFIGURATIONS, ROLE, Server, node_names, wait_until
+from ha.root import Root
+from ha.ssh import Login
 
 SETTINGS = """# Written by ha-postgresql. To change a value, set it in another file of this folder.
 listen_addresses = '*'
@@ -113,10 +113,12 @@ def _set_up_replicas(server: Server, nodes: list[str], own: str, password: str) 
 
 
 def _run_on(node: str, server: Server, *arguments: str, text: str = "") -> None:
-    command = shlex.join(["ha-postgresql", "--cluster", server.name, *arguments])
-    ssh = ["ssh", "-o", "BatchMode=yes", "-o", "ConnectTimeout=10", node, command]
-    if subprocess.run(ssh, input=text, text=True, check=False).returncode:
-        raise Error(f"stopped at {node}", "fix the cause, and run the same command again")
+    command = ["ha-postgresql", "--cluster", server.name, *arguments]
+    try:
+        Login.read(Root.choose()).run_attached(node, command, text.encode())
+    except Error as error:
+        remedy = f"{error.remedy or 'fix the cause'}\nThen run the same command again."
+        raise Error(f"stopped at {node}: {error.text}", remedy) from error
 
 
 def check_unused(server: Server) -> None:

@@ -13,6 +13,7 @@ from tests.lab.hosts import wait_until
 from tests.lab.machines import images
 from tests.lab.remoted import KEY_FILE
 from tests.machines.cluster import TIMEOUT_S, booted
+from tests.machines.logins import forbid_root_login
 from tests.machines.pacemaker import ALPHA, promoted, under_pacemaker
 
 PAGE = REPOSITORY / "docs" / "howto" / "from-pacemaker.md"
@@ -116,6 +117,7 @@ def test_pacemaker_2_is_checked_adopted_in_spite_of_kills_and_handed_back():
 
 def test_pacemaker_3_is_adopted_after_a_failed_step_and_handed_back_in_maintenance():
     with with_remote_node(images.beside_pacemaker_3(), 2) as cluster:
+        forbid_root_login(cluster.machines)
         cluster.run(ALPHA, "attrd_updater --utilization --name cores --update 8 --wait=cluster")
         check_with_a_warning(cluster)
         with moving_to(cluster, "Heartbeat"):

@@ -10,6 +10,7 @@ import pytest
 
 from tests.lab.machines import power_switch
 from tests.machines.cluster import Cluster, booted, image_for
+from tests.machines.logins import SETTING, forbid_root_login
 from tests.machines.page import fetching, install, serving
 
 TO_THIS_MACHINE = '#!/bin/sh\nshift\nexec sh -c "$*"\n'
@@ -61,14 +62,17 @@ def restored_onto_empty_machines(saved: str, count: int) -> Iterator[Cluster]:
     with booted(image_for("heartbeat"), count) as cluster:
         for machine in cluster.machines:
             install(machine)
+        forbid_root_login(cluster.machines, without_setting=cluster.nodes)
         cluster[cluster.nodes[-1]].write("/root/saved", saved, 0o600)
-        cluster.run(cluster.nodes[-1], "ha cluster restore saved")
+        assert "or set HA_SSH_USER" in cluster.run(cluster.nodes[-1], "ha cluster restore saved; test $? = 69")
+        cluster.run(cluster.nodes[-1], f"{SETTING} ha cluster restore saved")
         assert set(cluster.run_on_all("cibsecret get power password")) == {f"{power_switch.PASSWORD}\n"}
         yield cluster
 
 
 def test_a_backup_with_a_secret_restores_the_cluster_onto_empty_machines():
     with serving("heartbeat", count=2) as cluster:
+        forbid_root_login(cluster.machines)
         configuration = save_with_a_secret(cluster)
         destroy(cluster)
         saved = cluster["n2"].read("/root/saved")

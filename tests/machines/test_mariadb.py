@@ -14,6 +14,7 @@ from tests.lab.machines import images
 from tests.lab.writing_client import WritingClient, writing
 from tests.machines import mariadb_recipe as recipe
 from tests.machines.cluster import TIMEOUT_S, Cluster
+from tests.machines.logins import forbid_root_login
 from tests.machines.mariadb_recipe import await_healthy, between, primaries, query
 from tests.machines.recipes import await_no_warning, holders, in_use, text_in_release
 from tests.machines.witness import logged_events
@@ -263,6 +264,7 @@ def test_no_server_is_promoted_that_may_lack_a_write() -> None:
 
 def test_a_broken_replica_is_reported_and_copied_again() -> None:
     with database() as cluster, losing_no_write(cluster) as client:
+        forbid_root_login(cluster.machines)
         primary, broken, _ = roles(cluster)
         assert "is the primary, so its data stays" in cluster[primary].run("ha-mariadb copy", check=False).stderr
         query(cluster, broken, "CREATE DATABASE only_here")

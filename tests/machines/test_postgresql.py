@@ -16,6 +16,7 @@ from tests.lab.machines import images
 from tests.lab.writing_client import WritingClient, writing
 from tests.machines import postgresql_recipe as recipe
 from tests.machines.cluster import TIMEOUT_S, Cluster, booted
+from tests.machines.logins import forbid_root_login
 from tests.machines.postgresql_recipe import await_healthy, between, primaries, query
 from tests.machines.recipes import await_no_warning, holders, in_use, text_in_release
 from tests.real.support.false_alarms import assert_no_false_alarm
@@ -33,6 +34,7 @@ EARLIER_FILES = {"postgresql.conf": f">{SETTINGS}/conf.d/replication.conf", "pg_
 @contextlib.contextmanager
 def database(count: int = 3) -> Iterator[tuple[Cluster, WritingClient]]:
     with in_use(images.with_product(recipe.servers()), count) as cluster:
+        forbid_root_login(cluster.machines)
         recipe.prepare(cluster)
         if count == 3:
             recipe.reader(cluster).follow(between(ADD, CONNECT))

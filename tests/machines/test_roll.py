@@ -8,6 +8,7 @@ from tests.lab.hosts import wait_until
 from tests.lab.machines import images
 from tests.machines.cases import LAYERS
 from tests.machines.cluster import INSTALL, TIMEOUT_S, deliver_package, image_for
+from tests.machines.logins import forbid_root_login
 from tests.machines.page import FETCH_TIMEOUT_S, fetching, serving
 
 ROLL_TIMEOUT_S = 600
@@ -56,6 +57,7 @@ def assert_a_roll_excludes_others_until_it_is_killed(cluster):
 def test_two_nodes_reboot_after_a_failed_command_and_the_primary_comes_last():
     """The roll is typed on the replica's node, so n2 takes it over, and hands it back for its own reboot."""
     with serving("heartbeat", count=2) as cluster:
+        forbid_root_login(cluster.machines)
         cluster["n1"].write("/root/db.yaml", DATABASE)
         cluster.run("n1", "ha apply --merge db.yaml && touch /root/broken")
         assert_a_roll_excludes_others_until_it_is_killed(cluster)

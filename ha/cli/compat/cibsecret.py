@@ -42,8 +42,9 @@ EPILOG = """commands:
 
 RESOURCE may also be an alert, whose webhook's URL is the parameter `webhook`.
 
-Secrets are not encrypted, but readable by root alone. Other nodes that are online get changes through ssh (as root,
-without a password); nodes that are not need `cibsecret sync` before they join. A changed secret restarts nothing."""
+Secrets are not encrypted, but readable by root alone. Other nodes that are online get changes through ssh (as root
+or HA_SSH_USER, without a password); nodes that are not need `cibsecret sync` before they join. A changed secret
+restarts nothing."""
 
 
 def parser() -> argparse.ArgumentParser:

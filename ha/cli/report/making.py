@@ -6,7 +6,6 @@ from __future__ import annotations
 import io
 import os
 import re
-import subprocess
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -18,7 +17,9 @@ from msgspec import Struct
 
 from ha.cli.render import json_answer, terminal
 from ha.cli.report.evidence import collect, mask_other_releases, mask_parameters
+from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.process.remote_shell import run_on
 from ha.client.source.member_evidence import evidence_of_members
 from ha.client.source.report_archive import ArchiveError, Evidence, read_archive, write_archive, write_folder
 from ha.errors import with_remedy
@@ -26,7 +27,7 @@ from ha.escaping import printable
 from ha.ipc.client import NotConnected
 from ha.root import Root
 
-SSH_TIMEOUT_S = 60
+GZIP_MAGIC = b"\x1f\x8b\x08"
 MAX_AT_ONCE = 100
 
 
@@ -83,7 +84,7 @@ def make(target: str, roots: list[Root], wanted: Wanted) -> None:
 def _gather(roots: list[Root], wanted: Wanted, now_s: int) -> list[Evidence]:
     """Collect from this node, the other members and the ssh hosts in parallel. Return one result per node."""
     with ThreadPoolExecutor(MAX_AT_ONCE) as asking:
-        asked = [asking.submit(_fetch_by_ssh, host, int(wanted.seconds)) for host in wanted.hosts]
+        asked = [asking.submit(_fetch_by_ssh, roots[0], host, int(wanted.seconds)) for host in wanted.hosts]
         if wanted.is_of_all:
             asked.append(asking.submit(_members, roots[0], wanted))
         since_s = now_s - wanted.seconds
@@ -112,19 +113,12 @@ def _private(path: str, flags: int) -> int:
     return os.open(path, flags, 0o600)
 
 
-def _fetch_by_ssh(host: str, seconds: int) -> list[Evidence]:
+def _fetch_by_ssh(root: Root, host: str, seconds: int) -> list[Evidence]:
     """Fetch a host's own report through ssh. On failure, return an empty entry that gives the reason."""
     try:
-        if host.startswith("-"):
-            raise ArchiveError(f"invalid host name {host!r}")
-        command = ["ssh", "-oBatchMode=yes", host, "ha", "report", "-", "--here", "--since", f"{seconds}s"]
-        done = subprocess.run(
-            command, stdin=subprocess.DEVNULL, capture_output=True, timeout=SSH_TIMEOUT_S, check=False
-        )
-        if done.returncode:
-            raise ArchiveError(f"ssh: exit status {done.returncode}: {done.stderr.decode(errors='replace').strip()}")
-        return read_archive(io.BytesIO(done.stdout))
-    except (OSError, subprocess.TimeoutExpired, ArchiveError) as error:
+        output = run_on(root, host, "ha", "report", "-", "--here", "--since", f"{seconds}s")
+        return read_archive(io.BytesIO(output[max(output.find(GZIP_MAGIC), 0) :]))  # a login script may print
+    except (ClientError, ArchiveError) as error:
         return [Evidence(host.rpartition("@")[2], remarks=[f"not asked: {error}"])]
 
 

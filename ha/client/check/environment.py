@@ -23,6 +23,7 @@ from ha.environment.syntax import Assignment
 from ha.rmd.io.mode import haresources_mode
 from ha.root import Root
 from ha.saved_text import ConfigError
+from ha.ssh import USER_VARIABLE, is_user_name
 from ha.whole_file import config_text
 
 OWN_FILE = "/etc/default/heartbeat"
@@ -118,6 +119,8 @@ def _why_ignored(root: Root, assignment: Assignment) -> Ignored | None:
         return lacking if haresources_mode(root) else None
     if setting == ACTION_LIMIT:
         return Ignored("its value is not a number", "set it to a count, or to 0") if integer(value) is None else None
+    if name == USER_VARIABLE and not is_user_name(value):
+        return Ignored("its value is invalid, so commands cannot reach other nodes", "set it to the name of an account")
     if setting in (KEY_LOCATION, TLS_PRIORITIES):
         return None
     if setting.startswith("PCMK_") and (ignored := IGNORED.get(setting.removeprefix("PCMK_"))):

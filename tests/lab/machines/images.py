@@ -257,6 +257,7 @@ def build_all() -> None:
         lambda: with_product(postgresql()),
         ntfy,
         sudo,
+        lambda: sudo("13"),
     ]
     with ThreadPoolExecutor(3) as pool:
         for build in [pool.submit(each) for each in builds]:

@@ -50,7 +50,7 @@ def test_a_node_whose_cluster_is_down_reports_by_ssh(machines: Machines) -> None
     target = machines.folder / "both.tar.gz"
     done = machines.type("beta", "ha", "report", str(target), "--node", "alpha", "--node", "nobody.invalid")
     assert done.returncode == 0, done.stderr
-    assert "nobody.invalid: not asked: ssh: exit status 255" in done.stderr
+    assert "nobody.invalid: not asked: cannot run 'ha report" in done.stderr
     with target.open("rb") as made:
         found = {each.node: each for each in read_archive(made)}
     assert found["alpha"].files["logs/ha-log"] == b"what alpha saw\n"

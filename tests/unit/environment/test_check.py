@@ -39,6 +39,7 @@ def test_each_setting_of_pacemaker_is_honoured_or_named_and_is_in_the_manual(tmp
     "text",
     [
         '# PCMK_debug=no\nVALGRIND_OPTS="--leak-check=full --vgdb=no"\n',  # as Debian ships it
+        "HA_SSH_USER=admin\nHA_SSH=ssh -p 2222",
         "PCMK_debug=no\nPCMK_remote_port=3121\nPCMK_ca_file=\nPCMK_node_start_state=default",
         "https_proxy=http://proxy\nHA_debug=1\nHA_node_start_state=standby\nMALLOC_CHECK_=3",
     ],
@@ -57,6 +58,7 @@ def test_an_empty_value_in_heartbeats_file_ends_a_finding(tmp_path: Path) -> Non
         ("PCMK_node_start_state=secret", "set it to standby, online or default"),
         ("PCMK_NODE_START_STATE=secret", "check its spelling"),
         ("PCMK_node_action_limit=secret", "is not a number"),
+        ("HA_SSH_USER=my secret", "commands cannot reach other nodes"),
         ("HA_logfile=secret", "set `logfile` in ha.cf"),
         ("OCF_RESKEY_password=secret", "OCF_RESKEY_password is ignored"),
         ("export https_proxy=secret", "without `export`"),
