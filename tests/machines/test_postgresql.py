@@ -35,6 +35,7 @@ EARLIER_FILES = {"postgresql.conf": f">{SETTINGS}/conf.d/replication.conf", "pg_
 def database(count: int = 3) -> Iterator[tuple[Cluster, WritingClient]]:
     with in_use(images.with_product(recipe.servers()), count) as cluster:
         forbid_root_login(cluster.machines)
+        cluster.run_on_all("rm ~admin/.bashrc")  # The page shows the output of the setup without a login script.
         recipe.prepare(cluster)
         if count == 3:
             recipe.reader(cluster).follow(between(ADD, CONNECT))
