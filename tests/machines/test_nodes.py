@@ -20,7 +20,9 @@ def change_corosync_conf(cluster, change):
 
 def set_up_as_the_manual_does(cluster, layer):
     cluster.init(layer)
+    cluster.run("n1", "mkdir -p /etc/ha.d/check.d && install -m 750 -g haclient /etc/hostname /etc/ha.d/check.d/ready")
     cluster.run_on_all("ha cluster join --from n1", cluster.nodes[1:])
+    assert cluster.run("n2", "stat -c '%a %G' /etc/ha.d/check.d/ready") == "750 haclient\n"
     if layer == "corosync":
         cluster.run_on_all("systemctl enable corosync && systemctl restart corosync")
     cluster.run_on_all("systemctl enable --now heartbeat")

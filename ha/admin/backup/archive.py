@@ -22,11 +22,14 @@ from ha.ccm.msg import NodeList
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.rmd.io.mode import ClusterLayer
+from ha.saved_text import decoded_with_raw_bytes
 
 MAGIC = "ha-cluster-backup"
 FORMAT = 1
 MAX_BACKUP_BYTES = 256 * 1024 * 1024
 _HEADER = re.compile(rf"{MAGIC} ([0-9]{{1,9}}) (\S*)\s*".encode())
+_START_BYTES = 128
+"""Enough for a byte-order mark and MAGIC in UTF-32."""
 
 NodeName = Annotated[str, Meta(pattern=r"\A\w[^\s/\x00]*\Z")]
 
@@ -74,6 +77,9 @@ def read(path: Path) -> Backup:
 
 
 def _decode(path: Path, data: bytes) -> Backup:
+    if not _HEADER.match(data) and MAGIC.encode() in data[:_START_BYTES].replace(b"\0", b""):
+        text = decoded_with_raw_bytes(data, "the file", MAX_BACKUP_BYTES)  # an editor has saved it
+        data = text.lstrip().encode(errors="surrogateescape")
     if (header := _HEADER.match(data)) is None:
         text = f"invalid backup {path}: it was not written by `ha cluster backup`. "
         raise ClientError(

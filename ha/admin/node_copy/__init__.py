@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """What makes a machine a node, apart from the CIB. Backup, restore, `join` and the commands for nodes all use it.
 
+    extras          packs a copy into an invitation, and decides what `join` installs of it
     installing      puts a copy on this machine
     reading         takes a copy of this node
     lending         turns a node's copy into one for another node, and adapts that to its machine

@@ -10,7 +10,7 @@ from __future__ import annotations
 import grp
 import os
 import pwd
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from itertools import count
 from pathlib import Path
 
@@ -61,35 +61,38 @@ def switch_obstacle(root: Root) -> str:
     return ""
 
 
-def install(root: Root, copy: NodeCopy) -> list[str]:
-    """Give this machine the copy, and return notes for the operator. Raises ClientError and OSError.
+def install(
+    root: Root, copy: NodeCopy, *, only: Collection[str] | None = None, node: str = "", keeps_keys: bool = False
+) -> list[str]:
+    """Give this machine the copy, or `only` these paths of it, and return notes. Raises ClientError and OSError.
 
-    No unit is enabled or started. A file that differs is kept as NAME.old, except the former keys of a node.
+    No unit is enabled or started. A file that differs is kept as NAME.old. Stored secrets are not, nor are the former
+    keys of a machine that is a node already, unless it `keeps_keys`. `node` is by default the name that it will have.
     """
-    if reason := next(filter(None, (entry_obstacle(root, copy, each) for each in copy.entries)), ""):
+    files = files_in(copy.entries)
+    node = node or os.fsdecode(files.get(NODEINFO, b"")).strip() or root.node_name(anew=True)
+    chosen = (each for each in copy.entries if only is None or each.path in only)
+    entries = {each.path: adapted(each, node) if copy.is_lent else each for each in chosen}
+    if reason := next(filter(None, (entry_obstacle(root, copy, each) for each in entries.values())), ""):
         raise ClientError(Exit.UNSATISFIED, reason)
     with ClientError.wrapping(DirectoryError, Exit.CANNOT_CREATE):
         prepare(root)
-    files, was_node = files_in(copy.entries), os.path.lexists(root.ha_cf)
-    entries = {each.path: each for each in copy.entries}
-    if copy.is_lent:
-        node = os.fsdecode(files.get(NODEINFO, b"")).strip() or root.node_name(anew=True)
-        entries = {path: adapted(each, node) for path, each in entries.items()}
+    keeps_keys = keeps_keys or not os.path.lexists(root.ha_cf)
     last = [entries.pop(path) for path in _LAST if path in entries]
-    notes = [note for each in entries.values() for note in _put(root, each, was_node=was_node)]
-    if copy.is_lent and AUTHKEYS in files:
+    notes = [note for each in entries.values() for note in _put(root, each, keeps_keys=keeps_keys)]
+    if copy.is_lent and AUTHKEYS in entries:
         cut_keys.forget(root)
     if copy.is_lent and copy.web_names:
-        notes += _provide_certificate(root, web_files(files), copy.web_names)
+        notes += _provide_certificate(root, web_files(files), (node, *copy.web_names))
     if copy.commands_switched and command_names.switch(command_names.Installation.running(root)):
         notes.append("the command names are switched to Heartbeat, as by `ha commands switch`")
-    return [*notes, *(note for each in last for note in _put(root, each, was_node=was_node))]
+    return [*notes, *(note for each in last for note in _put(root, each, keeps_keys=keeps_keys))]
 
 
-def _put(root: Root, entry: Entry, *, was_node: bool) -> Iterator[str]:
+def _put(root: Root, entry: Entry, *, keeps_keys: bool) -> Iterator[str]:
     path, owner, kind = root.path(entry.path), _owner(root, entry), kind_of(entry.path)
     _make_folder(root, path if entry.data is None else path.parent)
-    is_there = entry.data is None or _has_content(path, entry.data)
+    is_there = entry.data is None or has_content(path, entry.data)
     if kind is None and os.path.lexists(path):  # other programs may use it too
         if not is_there:
             yield f"{path} differs from the cluster's file, and stays as it is"
@@ -97,13 +100,13 @@ def _put(root: Root, entry: Entry, *, was_node: bool) -> Iterator[str]:
         os.chown(path, *owner)
         path.chmod(entry.mode)
     else:
-        is_outdated = entry.path.startswith(f"{SECRETS}/") or (kind is Kind.KEY and was_node)
+        is_outdated = entry.path.startswith(f"{SECRETS}/") or (kind is Kind.KEY and not keeps_keys)
         if path.is_dir() or (os.path.lexists(path) and not is_outdated):
             yield f"the former {path} is now {_keep(path)}"
         _replace(path, entry.data or b"", entry.mode, owner)
 
 
-def _has_content(path: Path, data: bytes) -> bool:
+def has_content(path: Path, data: bytes) -> bool:
     return path.is_file() and path.stat().st_size == len(data) and path.read_bytes() == data
 
 
@@ -153,16 +156,18 @@ def _make_folder(root: Root, folder: Path) -> None:
 
 
 def _provide_certificate(root: Root, named: list[str], names: tuple[str, ...]) -> list[str]:
-    """Create a certificate for mgmtd unless this machine has one. A node works without, so a failure is only a note."""
+    """Create a certificate for mgmtd unless this machine has one. The first of the `names` is the node's.
+
+    A node works without mgmtd, so a failure is only a note.
+    """
     paths = [Path(name) for name in named] or [root.path(name) for name in DEFAULT_WEB_FILES]
     if all(map(os.path.exists, paths)):
         return []
     if not all(path.is_relative_to(root.path("/")) for path in paths):
         return [f"mgmtd.cf names a certificate outside {root.prefix}: correct that, and run `ha web certificate`"]
     notes = [f"the former {path} is now {_keep(path)}" for path in paths if os.path.lexists(path)]
-    node = root.node_name(anew=True)
     try:
-        Shell(root, node).run(node, "ha", "web", "certificate", "--force", "--", *names)
+        Shell(root, names[0]).run(names[0], "ha", "web", "certificate", "--force", "--", *names)
     except ClientError as error:
         return [*notes, f"mgmtd has no certificate, so run `ha web certificate` on this node: {error}"]
     return [*notes, f"mgmtd has a new self-signed certificate in {paths[0]}, which its clients do not trust yet"]

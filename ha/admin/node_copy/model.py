@@ -14,19 +14,11 @@ from msgspec import Meta, Struct
 from ha.admin.node_copy.named import is_among, named_files
 from ha.admin.node_copy.places import kind_of
 from ha.admin.services import Unit
+from ha.admin.setup.placing import Entry as Entry
 
 
 class PathError(ValueError):
     """A copy cannot hold a file with this path."""
-
-
-class Entry(Struct, frozen=True):
-    path: str
-    data: bytes | None
-    """None for a folder."""
-    mode: Annotated[int, Meta(ge=0, le=0o777)] = 0o644
-    user: str = "root"
-    group: str = "root"
 
 
 class Endpoint(Struct, frozen=True):
@@ -67,7 +59,7 @@ def files_in(entries: Iterable[Entry]) -> dict[str, bytes]:
 def _check_paths(entries: tuple[Entry, ...]) -> None:
     files = files_in(entries)
     for each in entries:
-        is_plain = each.path == "/" + os.path.normpath(f"/{each.path}").lstrip("/") and "\0" not in each.path
+        is_plain = each.path == "/" + os.path.normpath(f"/{each.path}").lstrip("/") and each.path.isprintable()
         if not is_plain or any(str(parent) in files for parent in PurePosixPath(each.path).parents):
             raise PathError(f"invalid path {each.path!r}")
     elsewhere = [each for each in entries if kind_of(each.path) is None]

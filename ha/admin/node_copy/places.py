@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import shutil
 from enum import Enum, auto
-from pathlib import Path, PurePosixPath
+from pathlib import Path
 
 from msgspec import Struct
 
@@ -73,7 +73,7 @@ def places_of(layer: ClusterLayer) -> list[Place]:
 
 def kind_of(path: str) -> Kind | None:
     """Return None for a file in none of the places, such as a certificate that a setting names."""
-    return next((place.kind for place in reversed(PLACES) if PurePosixPath(path).is_relative_to(place.path)), None)
+    return next((place.kind for place in reversed(PLACES) if f"{path}/".startswith(f"{place.path}/")), None)
 
 
 def packaged(root: Root) -> set[Path]:

@@ -8,8 +8,9 @@ import os
 from collections.abc import Sequence
 from itertools import count
 from pathlib import Path
+from typing import Annotated
 
-from msgspec import Struct
+from msgspec import Meta, Struct
 
 from ha.rmd.io.directories import cluster_owner
 from ha.root import Root
@@ -26,6 +27,17 @@ class NewFile(Struct, frozen=True):
     """(uid, gid), or None for the calling user."""
     is_secret: bool = False
     """True if the content must never be displayed."""
+
+
+class Entry(Struct, frozen=True):
+    """A file or folder as a backup or an invitation holds it. Its path is without the root directory."""
+
+    path: str
+    data: bytes | None
+    """None for a folder."""
+    mode: Annotated[int, Meta(ge=0, le=0o777)] = 0o644
+    user: str = "root"
+    group: str = "root"
 
 
 class PlacingError(OSError):

@@ -74,12 +74,17 @@ def _replaced(root: Root, files: list[NewFile], force: bool) -> list[Path]:
     return replaced
 
 
-def write_files(root: Root, files: list[NewFile], dry_run: bool, force: bool, *, changes_layer: bool = False) -> None:
+def check_way(root: Root, files: list[NewFile], force: bool, *, changes_layer: bool = False) -> list[Path]:
+    """Return the existing files that give way to `files`. Raises ClientError if they must not be written."""
     try:
-        replaced = in_the_way(files) if changes_layer else _replaced(root, files, force)
+        return in_the_way(files) if changes_layer else _replaced(root, files, force)
     except OSError as error:
         remedy = "run as root, or give --root a directory of your own"
         raise ClientError(Exit.CANNOT_CREATE, f"{error.filename}: {error.strerror}: ", remedy) from error
+
+
+def write_files(root: Root, files: list[NewFile], dry_run: bool, force: bool, *, changes_layer: bool = False) -> None:
+    replaced = check_way(root, files, force, changes_layer=changes_layer)
     json_answer.add_fields(files=[str(file.path) for file in files])
     if dry_run:
         for file in files:

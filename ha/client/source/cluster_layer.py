@@ -28,7 +28,8 @@ def adding_node(name: str) -> ClientError:
     return ClientError(
         Exit.UNIMPLEMENTED,
         "the node list belongs to corosync. ",
-        f"Add {name} to {_RELOAD}; then run `ha cluster join --from NODE` on it. Or run: pcs cluster node add {name}",
+        f"Run `ha cluster add-node {name}=ADDRESS`. Without ssh, add {name} to {_RELOAD}; then run "
+        f"`ha cluster join --from NODE` on it. Or run: pcs cluster node add {name}",
     )
 
 

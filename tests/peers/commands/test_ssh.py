@@ -41,7 +41,7 @@ def test_a_machine_joins_by_ssh(machines: Machines) -> None:
 
 def test_an_unreachable_node_gives_no_invitation(machines: Machines) -> None:
     failed = machines.type("gamma", "ha", "cluster", "join", "--from", "nobody.invalid", "--self", "gamma")
-    assert failed.returncode == 69 and "ssh nobody.invalid" in failed.stderr
+    assert failed.returncode == 69 and "'ha cluster invite' on nobody.invalid" in failed.stderr
     assert not machines.root("gamma").ha_cf.exists()
 
 

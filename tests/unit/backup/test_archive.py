@@ -32,6 +32,12 @@ def test_format_1_is_read_whole(tmp_path):
     assert archive.encode(archive.read(tmp_path / "file")) == format_1()
 
 
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-be", "utf-32"])
+def test_a_backup_is_read_as_windows_saves_it(tmp_path, encoding):
+    (tmp_path / "file").write_bytes(format_1().decode().replace("\n", "\r\n").encode(encoding))
+    assert archive.encode(archive.read(tmp_path / "file")) == format_1()
+
+
 @pytest.mark.parametrize(("data", "cause"), [
     (b"", "not written by"),
     (b"BZh91AY&SY\xff", "not written by"),

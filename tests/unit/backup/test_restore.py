@@ -11,6 +11,7 @@ import msgspec
 import pytest
 from click.testing import CliRunner
 
+from ha.admin import command_names
 from ha.admin.backup import addresses, archive, requests, saving, stored_state
 from ha.ccm.msg import NodeList
 from ha.cli.ha.cluster import cluster
@@ -33,6 +34,13 @@ def test_each_node_gets_its_own_files_and_the_newest_configuration(old, new):
     for restored in map(stored_state.current_cib, new.roots.values()):
         assert restored.get("epoch") == "9" and restore_maintenance.backup_id_in(restored)
         assert restored.xpath("status//@id") == ["ha-web-token.a"]
+
+
+def test_the_command_names_are_switched_on_the_nodes_that_had_them(old, new, tmp_path):
+    command_names.switch(command_names.Installation.running(old.roots["n2"]))
+    archive.write(tmp_path / "file", saving.collect(old.shell))
+    new.restore(archive.read(tmp_path / "file"))
+    assert [name for name, root in new.roots.items() if root.path("/usr/sbin/crm_mon").is_symlink()] == ["n2"]
 
 
 def test_a_node_that_was_added_later_is_restored_with_the_node_list(old, new):
