@@ -3,6 +3,7 @@
 
 import re
 import runpy
+import shlex
 
 import pytest
 from ruamel.yaml import YAML
@@ -14,6 +15,7 @@ from tests.documents import REPOSITORY
 ROLE = REPOSITORY / "init/ansible/heartbeat_ha"
 make_plan = runpy.run_path(str(ROLE / "filter_plugins/heartbeat_ha_plan.py"))["plan"]
 failures = runpy.run_path(str(ROLE / "filter_plugins/heartbeat_ha_results.py"))["failures"]
+lines_of = runpy.run_path(str(ROLE / "files/survey.py"))["lines_of"]
 NAMES = ["n1", "n2", "n3"]
 NODES = [read_node(f"{name}=192.0.2.{name[1]}") for name in NAMES]
 VIEW = {"quorum": True, "nodes": NAMES, "away": [], "unclean": []}
@@ -60,6 +62,41 @@ def test_a_finished_cluster_needs_nothing():
     assert plan(*[ON_COROSYNC] * 3, layer="corosync")["steps"] == {}
 
 
+@pytest.mark.parametrize(
+    "directives",
+    [
+        ["debug 1\ndeadtime 20\n"],
+        ["debug 1\r\n\r\n  deadtime 20", "initdead 60"],
+        ["# why\ndebug 1 # and why\ndeadtime 20"],
+        ["debug 1 # a form feed \f or a line separator \u2028 does not end a comment"],
+        ["debug 1", "ucast eth0 198.51.100.7"],
+    ],
+)
+def test_the_second_run_accepts_the_directives_that_the_first_wrote(directives, tmp_path):
+    arguments = shlex.split(plan(EMPTY, EMPTY, EMPTY, directives=directives)["init"])
+    given = [each.removeprefix("--directive=") for each in arguments if each.startswith("--directive=")]
+    written = render_ha_cf(NODES, NODES[0], lambda _: "eth0", "demo", "vm", given)
+    (tmp_path / "ha.cf").write_text(written.replace("eth0", "ens3"), "utf-8")  # as `ha cluster join` adapts it
+    node = MEMBER | {"ha_cf": lines_of(tmp_path / "ha.cf")}
+    assert plan(node, node, node, directives=directives).get("steps") == {}
+    assert "differ in" in plan(node, node, node, directives=[])["refusals"][0]
+
+
+@pytest.mark.parametrize("is_running", [True, False])
+@pytest.mark.parametrize("layer", ["heartbeat", "corosync"])
+@pytest.mark.parametrize("names", [["n3", "n1", "n4", "n2"], ["n2", "n1"], ["n1"]])
+def test_a_cluster_whose_nodes_were_changed_fits_an_inventory_in_another_order(names, layer, is_running):
+    nodes = [read_node(f"{name}=192.0.2.{name[1]}") for name in names]
+    node = (MEMBER | {"view": VIEW | {"nodes": names}}) if is_running else STOPPED
+    if layer == "corosync":
+        listed = {each.name: [str(each.addresses[0])] for each in nodes}
+        node = node | {"ha_cf": ON_COROSYNC["ha_cf"], "corosync": {"name": "demo", "nodes": listed}}
+    else:
+        node = node | {"ha_cf": render_ha_cf(nodes, nodes[0], lambda _: "eth0", "demo", "vm", ["debug 1"]).splitlines()}
+    steps = {} if is_running else {name: ["start Heartbeat"] for name in names}
+    assert plan(*[node] * len(names), layer=layer).get("steps") == steps
+
+
 @pytest.mark.parametrize(("survivor", "start"), [(MEMBER, [["n1", "n2"]]), (STOPPED, [["n3"], ["n1", "n2"]])])
 def test_reinstalled_hosts_join_the_last_node(survivor, start):
     made = plan(EMPTY, EMPTY, survivor)
@@ -86,6 +123,8 @@ def test_an_interrupted_upgrade_is_completed():
         ([EMPTY, {"error": {"text": "pacemaker.service is running"}}], {}, "n2: pacemaker.service"),
         ([EMPTY, EMPTY | {"files": ["corosync.conf"]}], {}, "n2 has files"),
         ([EMPTY, EMPTY | {"name": "n1"}], {}, "both named n1"),
+        ([EMPTY], {"directives": ["debug 1\ncluster other"]}, "from heartbeat_ha_cluster_name"),
+        ([EMPTY], {"directives": ["node n9"]}, "from the inventory"),
         ([EMPTY], {"addresses": ["n1.example"]}, "invalid IP address"),
         ([MEMBER, MEMBER, MEMBER | {"key_digests": {"heartbeat": ["other"]}}], {}, "n3 shares no key"),
         ([MEMBER | {"view": VIEW | {"unclean": ["n3"]}}, MEMBER, EMPTY], {}, "yet to fence"),

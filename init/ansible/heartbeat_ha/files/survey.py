@@ -41,7 +41,7 @@ def succeeds(*command: str) -> bool:
 def lines_of(path: str) -> list[str]:
     """Return the lines of a file that are neither empty nor comments. A missing file has none."""
     text = Path(path).read_text("utf-8-sig", "replace") if os.path.exists(path) else ""
-    return [line for line in map(str.strip, text.splitlines()) if line and not line.startswith("#")]
+    return [line for line in map(str.strip, text.split("\n")) if line and not line.startswith("#")]
 
 
 def installed_version(package: str) -> str:

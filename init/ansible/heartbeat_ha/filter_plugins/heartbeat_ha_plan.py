@@ -11,6 +11,7 @@ node. While a host is absent, the role goes on only with a node that has quorum.
 from __future__ import annotations
 
 import ipaddress
+import re
 import shlex
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any
@@ -18,11 +19,26 @@ from typing import Any
 SHARED_SETTINGS = ("cluster_name", "layer", "profile", "directives", "config")
 GENERATED = ("cluster", "cluster_layer", "profile", "node", "ucast", "ucast6", "bindaddr", "autojoin")
 """The directives that `ha cluster init` and `ha cluster join` write by themselves."""
+SET_BY = {
+    "cluster": "heartbeat_ha_cluster_name",
+    "cluster_layer": "heartbeat_ha_layer",
+    "profile": "heartbeat_ha_profile",
+    "node": "the inventory",
+}
+"""With one of these among its directives, a new cluster would contradict the inventory."""
+UNICAST = ("ucast", "ucast6")
 BY_HAND = "Restore the variable, or change the nodes by hand (docs/howto/ansible.md, Changing a setting)"
 
 
-def _words(lines: Iterable[str]) -> list[list[str]]:
-    return [words for line in lines if (words := str(line).partition("#")[0].split())]
+def _lines(entries: Iterable[object]) -> list[str]:
+    """Return the lines that are not blank. An entry of heartbeat_ha_directives can have several."""
+    return [line for entry in entries for line in re.split("[\r\n]", str(entry)) if line.strip()]
+
+
+def _words(entries: Iterable[object]) -> list[list[str]]:
+    """Return the words of each directive, without a ucast line's interface, which `ha cluster join` adapts."""
+    directives = (words for line in _lines(entries) if (words := line.partition("#")[0].split()))
+    return [words[:1] + words[2:] if words[0] in UNICAST else words for words in directives]
 
 
 def _ip_address(text: str) -> str:
@@ -62,6 +78,9 @@ def _inventory_mistakes(hosts: Sequence[Host]) -> Iterator[str]:
     for key in SHARED_SETTINGS:
         if others := [host.label for host in hosts if host.settings[key] != hosts[0].settings[key]]:
             yield f"heartbeat_ha_{key} differs between {hosts[0].label} and {others[0]}: set it for the whole group"
+    for name, *_ in _words(hosts[0].settings["directives"]):
+        if name in SET_BY and not hosts[0].is_node:
+            yield f"heartbeat_ha_directives has a line '{name}', which the role writes from {SET_BY[name]}: remove it"
     labels: dict[str, str] = {}
     for host in hosts:
         if labels.setdefault(host.name, host.label) != host.label:
@@ -106,7 +125,7 @@ def _has_other_addresses(host: Host, node: Host) -> bool:
         known = [_ip_address(address) for address in node.corosync["nodes"][host.name]]
         return all(known) and known != wanted
     own = _words(node.settings["directives"])
-    known = [_ip_address(words[-1]) for words in node.ha_cf if words[0] in ("ucast", "ucast6") and words not in own]
+    known = [_ip_address(words[-1]) for words in node.ha_cf if words[0] in UNICAST and words not in own]
     has_more_networks = len(known) >= (len(wanted) + 1) * len(node.listed)
     return bool(known) and all(known) and (has_more_networks or not set(wanted) <= set(known))
 
@@ -202,7 +221,7 @@ def _actions(hosts: Sequence[Host]) -> dict[str, Any]:
     stopped = [label for label in lists["stopped"] if label not in lists["add"]]
     later = [label for label in stopped if label in lists["empty"] and label != first.label]
     init = [str(settings["cluster_name"]), f"--layer={settings['layer']}", f"--profile={settings['profile']}"]
-    init += [f"--directive={line}" for line in settings["directives"]]
+    init += [f"--directive={line}" for line in _lines(settings["directives"])]
     init += [f"--node={host.name}={','.join(map(_ip_address, host.addresses))}" for host in hosts]
     steps = {host.label: list(_steps(host, lists, host is first)) for host in hosts}
     return {

@@ -40,7 +40,7 @@ argument_specs:
         choices: [default, fast, vm]
         default: default
       heartbeat_ha_directives:
-        description: Further lines of ha.cf.
+        description: Further lines of ha.cf. An entry can have several lines.
         type: list
         elements: str
         default: []
