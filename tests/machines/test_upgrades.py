@@ -1,11 +1,16 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Each earlier release is upgraded one node at a time, as docs/howto/upgrading.md says, and no resource stops."""
+"""Each earlier release is upgraded one node at a time, as docs/howto/upgrading.md says, and no resource stops.
+
+The cluster then goes back to the last release in the same way.
+"""
 
 import contextlib
+import shutil
 
 import pytest
 
 import ha
+from tests.documents import REPOSITORY, blocks_below, is_shown_by, steps
 from tests.lab.hosts import wait_until
 from tests.lab.machines import images
 from tests.machines.cases import MAINLY_BUILT_IN, MAINLY_LAST_RELEASE
@@ -13,6 +18,7 @@ from tests.machines.cluster import INSTALL, TIMEOUT_S, deliver_package, image_fo
 from tests.machines.services import CLONED, GROUP
 from tests.machines.test_sites import make_a_site
 
+PAGE = REPOSITORY / "docs" / "howto" / "upgrading.md"
 FILES_THAT_BOB_READS = "runuser -u bob -- grep -rlsa -D skip power /var/lib/heartbeat /var/log/heartbeat || true"
 WITHOUT_POWER_DETECTION = ("0.1.0", "0.2.0")
 
@@ -23,10 +29,16 @@ def await_fencing_status(cluster, text):
     )
 
 
-def reload(cluster, name):
+def save_without_a_backup(cluster):
+    for _, command in steps(PAGE, "Saving the cluster first"):
+        cluster.run_on_all(command)
+    cluster.run_on_all("grep -q fence_apc saved.xml && tar -tf saved.tar.gz etc/ha.d/ha.cf")
+
+
+def reload(cluster, name, command="systemctl reload heartbeat"):
     before = cluster.run(name, "pgrep -f '^ha-crmd'")
     with cluster.disturbing():
-        cluster.run(name, "systemctl reload heartbeat")
+        cluster.run(name, command)
         assert cluster.run(name, "pgrep -f '^ha-crmd'") != before
 
 
@@ -45,6 +57,24 @@ def reload_one_at_a_time(cluster, release, layer="heartbeat"):
     await_fencing_status(cluster, "detection is active" if layer == "heartbeat" else "corosync decides")
 
 
+def go_back(cluster):
+    """Return to the last release, with settings in the CIB that it does not know."""
+    going_back, searching = blocks_below(PAGE, "Going back to the previous release")
+    (install, shown), (load, _) = going_back.session
+    meta = "crm_resource --resource volume --meta"
+    cluster.run("n1", "crm_attribute --name resource-drill-interval --update 1h")
+    cluster.run("n1", f"{meta} --set-parameter preflight-same --parameter-value /etc/passwd")
+    cluster.run("n1", f"{meta} --set-parameter tolerate-timeouts --parameter-value 1 && {searching.commands[0]}")
+    cluster.run("n1", f"{meta} --delete-parameter tolerate-timeouts && ! {searching.commands[0]}")
+    for name in cluster.nodes:
+        shutil.copy(images.package(images.LAST_RELEASE), cluster[name].path("/root"))
+        assert is_shown_by(shown, cluster.run(name, install))
+        reload(cluster, name, load)
+    assert f"heartbeat{images.LAST_RELEASE}" in cluster.run("n1", "crm_attribute --name dc-version --query")
+    cluster.run("n1", "ha status --check")
+    cluster.check_services()
+
+
 @pytest.mark.parametrize("layer", MAINLY_BUILT_IN)
 @pytest.mark.parametrize("release", MAINLY_LAST_RELEASE)
 def test_from_the_package(release, layer):
@@ -55,6 +85,7 @@ def test_from_the_package(release, layer):
         cluster.run("n1", "crm_attribute --name enable-acl --update true")
         if release == "0.2.0":
             assert all(cluster.run_on_all(FILES_THAT_BOB_READS))
+            save_without_a_backup(cluster)
         for machine in cluster.machines:
             deliver_package(machine)
         with cluster.disturbing():
@@ -77,12 +108,16 @@ def test_from_the_package(release, layer):
                 cluster[node].reboot()
         cluster.check_services()
 
+        if release == images.LAST_RELEASE:
+            go_back(cluster)
+
 
 @contextlib.contextmanager
 def installed_over_0_1_0(count):
     """Yield a cluster that still runs 0.1.0, after `make install`. That release has only the built-in layer."""
     with running("heartbeat", images.with_source(images.first_release()), count) as cluster:
         assert "0.1.0" in cluster.run("n1", "ha --version")
+        save_without_a_backup(cluster)
         with cluster.disturbing():
             cluster.run_on_all(images.MAKE_INSTALL, timeout_s=600)
         yield cluster
