@@ -28,6 +28,7 @@ SET_BY = {
 """With one of these among its directives, a new cluster would contradict the inventory."""
 UNICAST = ("ucast", "ucast6")
 BY_HAND = "Restore the variable, or change the nodes by hand (docs/howto/ansible.md, Changing a setting)"
+SEE_NODES = "(docs/howto/ansible.md, Changing the nodes)"
 
 
 def _lines(entries: Iterable[object]) -> list[str]:
@@ -60,6 +61,8 @@ class Host:
         self.layer = self.last("cluster_layer", "heartbeat").lower() if self.ha_cf else "corosync"
         self.corosync = survey["corosync"] or {"name": "", "nodes": {}}
         self.addresses = ",".join(map(str, self.settings["addresses"])).split(",")
+        self.address_list = ",".join(map(_ip_address, self.addresses))
+        """The addresses as the commands take them."""
         self.listed = list(self.corosync["nodes"]) if self.layer == "corosync" else self._node_lines()
         """The nodes that its files name."""
         short = survey["name"].partition(".")[0]
@@ -137,7 +140,10 @@ def _host_conflicts(hosts: Sequence[Host]) -> Iterator[str]:
         elif files := ", ".join(host.survey["files"]):
             yield f"{host.label} has files of another or an earlier cluster: {files}. If they are unused, remove them"
         if _has_other_addresses(host, host if host.is_node else hosts[0]):
-            yield f"{host.label}: the cluster has other addresses than {', '.join(host.addresses)}. {BY_HAND}"
+            yield (
+                f"{host.label}: the cluster has other addresses than {host.address_list}. Restore the variable, or run "
+                f"`ha cluster replace-node {host.name}={host.address_list}` on another node {SEE_NODES}"
+            )
 
 
 def _cluster_nodes(hosts: Sequence[Host]) -> set[str]:
@@ -164,13 +170,13 @@ def _membership_conflicts(hosts: Sequence[Host], absent: Sequence[str]) -> Itera
     if len(unseen) > len(absent):
         yield (
             f"The cluster has more nodes than the group: no host of the play is {' or '.join(unseen)}. Add the host to "
-            "the group, or stop the node and run `ha node delete NODE` in the running cluster"
+            f"the group, or run `ha cluster remove-node NODE` on another node {SEE_NODES}"
         )
     for host in hosts:
         if host.name not in nodes and first.layer == "corosync":
             yield (
-                f"{host.label} is not in corosync's node list: add it to corosync.conf on every node, run "
-                "`corosync-cfgtool -R`, and repeat the play (docs/howto/corosync.md, Adding a node)"
+                f"{host.label} is not in corosync's node list. Install the packages on it, run "
+                f"`ha cluster add-node {host.name}={host.address_list}` on a node, and repeat the play {SEE_NODES}"
             )
         elif host.name not in nodes and not first.has_quorum:
             yield f"{host.label} can be added only to a running cluster with quorum: start the other nodes first"
@@ -222,7 +228,7 @@ def _actions(hosts: Sequence[Host]) -> dict[str, Any]:
     later = [label for label in stopped if label in lists["empty"] and label != first.label]
     init = [str(settings["cluster_name"]), f"--layer={settings['layer']}", f"--profile={settings['profile']}"]
     init += [f"--directive={line}" for line in _lines(settings["directives"])]
-    init += [f"--node={host.name}={','.join(map(_ip_address, host.addresses))}" for host in hosts]
+    init += [f"--node={host.name}={host.address_list}" for host in hosts]
     steps = {host.label: list(_steps(host, lists, host is first)) for host in hosts}
     return {
         **lists,
