@@ -19,11 +19,12 @@ BUILDING, CHECKING = (block for block in blocks(PAGE) if block.kind == "console"
 PLAY = "ansible-playbook -i inventory.ini site.yml"
 PLAY_TIMEOUT_S = 600
 PASSWORD = "planted-passphrase"
+DIRECTIVES = """        heartbeat_ha_directives: ["debug 0\\nlog_badpack on\\n"]\n"""
 STATE = "cibadmin --query --scope configuration; pgrep -f '^ha-crmd'; ls -l --full-time /etc/ha.d; ls /var/cache"
 
 
 def prepare(cluster):
-    """Save the pages' files. The fence device also gets a secret, and the nodes cannot log in to each other."""
+    """Save the pages' files, with a secret and a directive of two lines. The nodes cannot log in to each other."""
     control = cluster["n4"]
     control.write("/usr/bin/virsh", tutorial.VIRSH, 0o755)
     deliver_package(control)
@@ -31,6 +32,7 @@ def prepare(cluster):
     architecture = cluster.run("n4", "dpkg --print-architecture").strip()
     for block in (block for page in (tutorial.PAGE, PAGE) for block in blocks(page) if block.file):
         text = block.text.replace("username:", "ipport: 22, password: {file: /root/secret}, username:")
+        text = text.replace("      vars:\n", f"      vars:\n{DIRECTIVES}")
         control.write(f"/root/{block.file}", text.replace("amd64", architecture))
     cluster.run_on_all(f"""echo {PASSWORD} >secret; sed -i 's/^/from="{control.address}" /' .ssh/authorized_keys""")
 
@@ -65,6 +67,7 @@ def built_by_the_role(count):
 def test_the_role_builds_a_cluster_of_two_nodes():
     with built_by_the_role(2) as cluster:
         assert [name for name in cluster.nodes if cluster[name].processes("nginx")] == ["n1"]
+        cluster.run_on_all("grep -x 'log_badpack on' /etc/ha.d/ha.cf")
         cluster.run_on_all("systemctl is-enabled heartbeat && ! ls -d /var/cache/heartbeat-ansible.*")
 
 

@@ -5,7 +5,8 @@
     _ha_here: "{{ _ha_is_first and _ha_plan.creates }}"
     _ha_run: "{{ _ha }} cluster init {{ _ha_plan.init }} --self {{ _ha_plan.names[inventory_hostname] | quote }}"
 
-# A node probes the resources when it starts, and needs their secrets for that.
+# A node probes the resources when it starts, and needs their secrets for that. The invitation of release 0.3.0
+# lacks them.
 - name: Copy the stored secrets
   when: not _ha_plan.creates
   block:
@@ -50,6 +51,11 @@
     _ha_run: >-
       {{ _ha }} cluster join - --fingerprint {{ _ha_invited.fingerprint | quote }}
       --self {{ _ha_plan.names[inventory_hostname] | quote }} {{ '--new' if inventory_hostname in _ha_plan.unnamed else '' }}
+
+- name: Show the warnings of the join
+  ansible.builtin.debug:
+    msg: "{{ _ha_answer.warnings }}"
+  when: _ha_answer.warnings | default([]) | length > 0
 
 - name: Forget the keys and secrets
   ansible.builtin.set_fact:
