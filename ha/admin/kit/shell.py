@@ -57,7 +57,7 @@ class Shell:
 
     def command_line(self, node: str, command: Sequence[str]) -> list[str]:
         """Return the arguments of the local process that runs the command on the node. Each word stays one word."""
-        local = self.root if node == self.own else playground_node(self.root, node)
+        local = self.root if node == self.own else playground_node(self.root, node, self.login)
         if local is None:
             return remote_command_line(self.login, node, command)
         path = f"PATH={os.path.dirname(sys.executable)}{os.pathsep}{os.environ.get('PATH', os.defpath)}"

@@ -65,7 +65,7 @@ class Handover:
         raise ClientError(Exit.UNAVAILABLE, "\n".join((*failures, "")), remedy)
 
     def _why_unreachable(self, source: str, target: str) -> str:
-        if playground_node(self._shell.root, source) is not None:
+        if playground_node(self._shell.root, source, self._shell.login) is not None:
             return ""
         lines: list[str] = []
         script = self._environment + shlex.join(remote_command_line(self._shell.login, target, ["true"]))

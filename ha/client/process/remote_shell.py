@@ -29,9 +29,9 @@ def run_on(
     return output_of(login, line, node, command, data, timeout_s)
 
 
-def playground_node(root: Root, node: str) -> Root | None:
+def playground_node(root: Root, node: str, login: Login | None = None) -> Root | None:
     """Return the root of a node in the same playground, or None if the remote shell must reach that node."""
-    if not root.path(PLAYGROUND_MARKER).exists() or Login.read(root).shell:
+    if not root.path(PLAYGROUND_MARKER).exists() or (login or Login.read(root)).shell:
         return None
     folder = Path(root.prefix).parent / node  # a playground's node names are not host names
     if "/" in node or not Root(str(folder)).path(PLAYGROUND_MARKER).exists():

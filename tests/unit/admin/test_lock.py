@@ -31,6 +31,7 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.heartbeat.msg import GetNodes, NodeLine, Nodes
 from ha.root import Root
+from ha.ssh import Login
 from tests.real.support.waiting import wait_for
 from tests.unit.adoption.fake_cluster import FakeCluster, FakePeers
 from tests.unit.backup.machines import NAMES, Machines
@@ -170,9 +171,9 @@ def test_the_lock_of_a_machine_that_falls_silent_expires(shells):
 
 
 @pytest.mark.parametrize("call", ['"$@"', 'sh -c "$*"'], ids=["like ip netns exec", "like ssh"])
-def test_another_machine_takes_the_lock_through_any_remote_shell(shells, short_path, monkeypatch, call):
+def test_another_machine_takes_the_lock_through_any_remote_shell(shells, short_path, call):
     (short_path / "ssh").write_text(f"export HA_ROOT={short_path}/$1; shift; echo Welcome; exec {call}")
-    monkeypatch.setenv("HA_SSH", f"sh {short_path}/ssh")
+    shells["desk"].login = shells["n3"].login = Login(f"sh {short_path}/ssh")
     with locked(shells["desk"]):
         assert "running on desk" in refusal(shells["n3"])
 
@@ -302,7 +303,7 @@ def test_a_node_whose_lock_cannot_be_read_is_not_free(shells, short_path, monkey
     (tools := short_path / "tools").mkdir()
     (tools / "sh").symlink_to(shutil.which("sh"))  # and no flock
     (short_path / "ssh").write_text(f'[ "$2" != ha ] || exit 0; {answer.format(tools=tools)}')
-    monkeypatch.setenv("HA_SSH", f"sh {short_path}/ssh")
+    shells["n2"].login = Login(f"sh {short_path}/ssh")
     monkeypatch.setenv("HA_ROOT", shells["n1"].root.prefix)
     with cluster_lock(shells["n2"], "ha cluster destroy") as lock:
         assert list(lock.check(["n1", "n2"])) == ["n1"]
@@ -311,9 +312,9 @@ def test_a_node_whose_lock_cannot_be_read_is_not_free(shells, short_path, monkey
     assert failure.value.code == Exit.UNAVAILABLE
 
 
-def test_a_probe_that_hangs_is_given_up(shells, short_path, monkeypatch):
+def test_a_probe_that_hangs_is_given_up(shells, short_path):
     (short_path / "ssh").write_text("exec sleep 600")
-    monkeypatch.setenv("HA_SSH", f"sh {short_path}/ssh")
+    shells["n1"].login = Login(f"sh {short_path}/ssh")
     with cluster_lock(shells["n1"], "ha cluster destroy") as lock:
         assert "no answer within" in str(lock.check(["n2"], timeout_s=0.1)["n2"])
 
