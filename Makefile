@@ -12,7 +12,9 @@ PARALLEL := $(BIN)/python -m pytest -n auto --dist worksteal
 # Without root, the nodes' heartbeats have no real-time priority and tolerate less load.
 BY_FILE := $(BIN)/python -m pytest -n $(if $(filter 0,$(shell id -u)),3,2) --dist loadfile
 UNIT := tests/architecture tests/unit
-IN_PROCESS := tests/sim tests/scenarios $(UNIT) tests/property tests/fuzz tests/conformance
+# These have a simulated clock, so no load can make them fail.
+SIMULATED := tests/sim tests/scenarios
+IN_PROCESS := $(SIMULATED) $(UNIT) tests/property tests/fuzz tests/conformance
 QUICK := -m 'not heavy and not release'
 HEAVY := -m 'heavy and not release'
 GATE := -m 'not release'
@@ -27,7 +29,7 @@ DEB_PYTHON ?= /usr/bin/python3
 DIST ?= dist
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo docs lint lint-scripts check test test-long test-peers test-machines test-twins test-extra twins record-twins release-check minimum sim lab shells bench benchmarks conformance compiled fuzz chaos lock deb install uninstall clean
+.PHONY: help setup demo docs lint lint-scripts check test test-simulated test-long test-peers test-machines test-twins test-extra twins record-twins release-check minimum sim lab shells bench benchmarks conformance compiled fuzz chaos lock deb install uninstall clean
 
 # A line that begins with "##" is printed as it stands, and a target with its description.
 help:
@@ -93,8 +95,11 @@ lint: setup ## ruff on all code, mypy on ha/, and the import contracts
 lint-scripts: ## ShellCheck on shell scripts and ESLint on the console, for the files added since release 0.2.0
 	@.ci/lint-scripts
 
-test-long: setup ## the heavy tests that run in one process, such as the simulator's searches
-	$(PARALLEL) $(HEAVY) $(IN_PROCESS)
+test-simulated: setup ## the heavy tests with simulated clusters, such as the seeds that have found bugs
+	$(PARALLEL) $(HEAVY) $(SIMULATED)
+
+test-long: setup ## the other heavy tests that run in one process, such as Pacemaker's scheduler cases
+	$(PARALLEL) $(HEAVY) $(filter-out $(SIMULATED),$(IN_PROCESS))
 
 test-extra: setup ## the heavy tests with real processes, such as the manual's examples
 	$(BY_FILE) $(HEAVY) tests/real

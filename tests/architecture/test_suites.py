@@ -4,6 +4,7 @@
 import re
 import shlex
 import subprocess
+from pathlib import Path
 
 import pytest
 
@@ -39,10 +40,29 @@ def test_make_test_contains_make_check():
 
 def test_the_gate_runs_each_test_without_the_marker_release_once():
     gate = (REPOSITORY / ".ci/run").read_text()
-    steps = " ".join(re.findall(r"^(?:step make|for target in) ([\w -]+)", gate, re.MULTILINE)).split()
+    steps = " ".join(re.findall(r"^(?:(?:start_idle_)?step make|for target in) ([\w -]+)", gate, re.MULTILINE)).split()
     assert "test" in steps
     expected = [(folder, marker) for folder in FOLDERS - {"guests"} for marker in ("", "heavy")]
     assert sorted(selected(*steps)) == sorted(expected)
+
+
+def run_steps(folder, script):
+    command = ["bash", "-euc", f'. "$0"; {script}', REPOSITORY / ".ci/steps"]
+    return subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=120, check=False)
+
+
+def test_an_idle_step_has_the_lowest_priority_and_its_failure_counts(tmp_path):
+    idle = "sh -c 'chrt --pid $$; cat /proc/self/autogroup; exit 3'"
+    output = run_steps(tmp_path, f"start_idle_step {idle}; step await_idle_step").stdout
+    assert "SCHED_IDLE" in output
+    assert "nice 19" in output or not Path("/proc/self/autogroup").exists()
+    assert "await_idle_step FAILED" in output
+
+
+def test_an_idle_step_ends_with_the_gate(tmp_path):
+    """A process that survived would keep standard error open."""
+    idle = "sh -c 'echo >started; tail -f /dev/null; true'"
+    assert run_steps(tmp_path, f"mkfifo started; start_idle_step {idle}; read <started; exit 4").returncode == 4
 
 
 def test_help_begins_with_the_commands_that_a_contributor_needs():
