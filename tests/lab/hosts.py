@@ -20,6 +20,7 @@ import ctypes
 import fcntl
 import json
 import os
+import shlex
 import shutil
 import signal
 import subprocess
@@ -98,6 +99,15 @@ def quiet():
     with open(path, "a") as f:
         fcntl.flock(f, fcntl.LOCK_EX)
         yield
+
+
+def in_groups(groups: list[Path], command: list[str]) -> list[str]:
+    """Return a command line that joins the control groups, and then executes the command.
+
+    With `preexec_fn`, subprocess would fork the whole test process, which takes five times as long as this shell.
+    """
+    joins = [f"echo 0 >{shlex.quote(str(group / 'cgroup.procs'))}" for group in groups]
+    return ["sh", "-c", " && ".join([*joins, 'exec "$@"']), "sh", *command]
 
 
 @dataclass
@@ -183,29 +193,13 @@ class Host:
             return
         flag = self.lab.shared / f".up-{self.name}"
         flag.unlink(missing_ok=True)
+        unshare = ["unshare", "--net", "--mount", "--uts", "--ipc", "--pid", "--fork", "--kill-child"]
+        arguments = [str(self.dir), self.name, str(self.lab.shared), "1" if self.lab.no_ipv6 else "0"]
         self._unshare = subprocess.Popen(
-            [
-                "unshare",
-                "--net",
-                "--mount",
-                "--uts",
-                "--ipc",
-                "--pid",
-                "--fork",
-                "--kill-child",
-                "sh",
-                "-c",
-                INIT,
-                "init",
-                str(self.dir),
-                self.name,
-                str(self.lab.shared),
-                "1" if self.lab.no_ipv6 else "0",
-            ],
+            in_groups(self.groups, [*unshare, "sh", "-c", INIT, "init", *arguments]),
             stdin=subprocess.PIPE,
             stderr=(self.dir / "init.log").open("ab"),
             start_new_session=True,
-            preexec_fn=self._join_groups,  # noqa: PLW1509 (the host must join its cgroups before it forks)
         )
 
         def up():
@@ -246,10 +240,6 @@ class Host:
                 return
         raise LabError("no freezer cgroup here")
 
-    def _join_groups(self):
-        for g in self.groups:
-            (g / "cgroup.procs").write_text("0")
-
     # -- commands ------------------------------------------------------------
 
     def _enter(self, argv) -> list[str]:
@@ -258,20 +248,22 @@ class Host:
         argv = ["sh", "-c", argv] if isinstance(argv, str) else list(map(str, argv))
         return ["nsenter", "-t", str(self.init), "-m", "-n", "-u", "-i", "-p", "-r", "-w", "--", *argv]
 
+    def _command_groups(self) -> list[Path]:
+        return self.groups
+
     def _env(self, extra):
         return {"PATH": SEARCH_PATH, "HOME": "/root", "LC_ALL": "C.UTF-8", **(extra or {})}
 
     def run(self, argv, input=None, timeout=60, check=True, env=None):
         """Run a command (a list, or a line for sh) and wait; returns its output."""
         p = subprocess.run(
-            self._enter(argv),
+            in_groups(self._command_groups(), self._enter(argv)),
             check=False,
             input=input,
             text=True,
             timeout=timeout,
             capture_output=True,
             env=self._env(env),
-            preexec_fn=self._join_groups,
         )
         if check and p.returncode:
             raise LabError(f"{self.name}: {argv}: rc {p.returncode}: {p.stderr.strip() or p.stdout.strip()}")
@@ -283,13 +275,12 @@ class Host:
         self.path(log).parent.mkdir(parents=True, exist_ok=True)
         with self.open(log, "ab") as out:
             subprocess.run(
-                self._enter(["setsid", "--fork", *argv]),
+                in_groups(self._command_groups(), self._enter(["setsid", "--fork", *argv])),
                 check=True,
                 stdin=subprocess.DEVNULL,
                 stdout=out,
                 stderr=subprocess.STDOUT,
                 env=self._env(env),
-                preexec_fn=self._join_groups,
             )
 
     def network(self):

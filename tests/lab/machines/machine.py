@@ -21,7 +21,7 @@ import uuid
 from pathlib import Path
 
 from tests.lab.cgroups import own_group
-from tests.lab.hosts import Host, Lab, LabError, network_of, now, wait_until
+from tests.lab.hosts import Host, Lab, LabError, in_groups, network_of, now, wait_until
 from tests.lab.machines import images
 from tests.lab.machines.layers import DROPPED_CAPABILITIES, ENTER_ROOT, Image
 
@@ -171,8 +171,8 @@ class Machine(Host):
         log = self.dir / "init.log"
         with log.open("ab") as errors:
             unshare = subprocess.Popen(
-                _in_group(self.cgroup, command), stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors,
-                start_new_session=True, preexec_fn=self._join_groups,  # noqa: PLW1509 (it only writes to files)
+                in_groups([*self.groups, self.cgroup], command), stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                stderr=errors, start_new_session=True,
             )  # fmt: skip
         with unshare.stdin, unshare.stdout:
             if not unshare.stdout.readline():
@@ -188,11 +188,10 @@ class Machine(Host):
         nsenter, *words = super()._enter(argv)
         command = words.index("--") + 1
         words[command:command] = ["setpriv", "--bounding-set", DROPPED_CAPABILITIES]
-        return _in_group(self.cgroup / "init.scope", [nsenter, "--cgroup", *words])
+        return [nsenter, "--cgroup", *words]
 
-
-def _in_group(group: Path, command: list[str]) -> list[str]:
-    return ["sh", "-c", 'echo 0 >"$0/cgroup.procs" && exec "$@"', str(group), *command]
+    def _command_groups(self) -> list[Path]:
+        return [*self.groups, self.cgroup / "init.scope"]
 
 
 class Machines(Lab):
