@@ -51,9 +51,10 @@ def run_steps(folder, script):
     return subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=120, check=False)
 
 
-def test_an_idle_step_has_the_lowest_priority_and_its_failure_counts(tmp_path):
-    idle = "sh -c 'chrt --pid $$; cat /proc/self/autogroup; exit 3'"
-    output = run_steps(tmp_path, f"start_idle_step {idle}; step await_idle_step").stdout
+def test_a_demoted_step_has_the_lowest_priority_and_its_failure_counts(tmp_path):
+    idle = "sh -c 'echo >started; read _ <demoted; chrt --pid $$; cat /proc/self/autogroup; exit 3'"
+    begin = f"mkfifo started demoted; start_idle_step {idle}; read <started"
+    output = run_steps(tmp_path, f"{begin}; demote_idle_step; echo >demoted; step await_idle_step").stdout
     assert "SCHED_IDLE" in output
     assert "nice 19" in output or not Path("/proc/self/autogroup").exists()
     assert "await_idle_step FAILED" in output
