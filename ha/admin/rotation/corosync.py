@@ -20,6 +20,7 @@ from ha.admin.kit.programs import run
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.corosync.io import conf as corosync_conf
+from ha.corosync.model.keys import DEFAULT_SYNC_TIMEOUT_MS
 from ha.root import Root
 
 MESSAGES_PER_CHANGE = 2
@@ -38,7 +39,7 @@ class Status(Struct, frozen=True):
     received: int
     """Those that it has received, with its own."""
     stall_s: float
-    """How long the loss of a node holds up all messages."""
+    """How long the loss of a node can hold up all messages. That includes the wait for a quorum device."""
 
 
 class Corosync:
@@ -49,17 +50,18 @@ class Corosync:
 
     def status(self) -> Status:
         try:
-            listing = run("corosync-cmapctl", "runtime.", timeout_s=STATUS_TIMEOUT_S)
+            listing = run("corosync-cmapctl", "runtime.", "quorum.device.", timeout_s=STATUS_TIMEOUT_S)
         except ClientError as error:
             raise ClientError(Exit.UNSAFE, f"corosync does not answer ({error}): ", "start the node") from error
         values = dict(re.findall(r"^(\S+) \(\w+\) = (.*)$", listing, re.MULTILINE))
         members = re.findall(r"^runtime\.members\.(\d+)\.status \(str\) = joined$", listing, re.MULTILINE)
         if _OWN_ID not in values:
             raise ClientError(Exit.CONFIGURATION, "corosync runs without votequorum: ", "run `ha config check`")
+        device_ms = values.get("quorum.device.sync_timeout", DEFAULT_SYNC_TIMEOUT_MS)
+        stall_ms = sum(int(values[name]) for name in _TIMEOUTS) + int(device_ms) * ("quorum.device.model" in values)
         return Status(
             self._root.path("/run/corosync.pid").read_text(), int(values[_OWN_ID]), frozenset(map(int, members)),
-            int(values.get(f"{_COUNTERS}tx", 0)), int(values.get(f"{_COUNTERS}rx", 0)),
-            sum(int(values[name]) for name in _TIMEOUTS) / 1000,
+            int(values.get(f"{_COUNTERS}tx", 0)), int(values.get(f"{_COUNTERS}rx", 0)), stall_ms / 1000,
         )  # fmt: skip
 
     def reload(self) -> None:
