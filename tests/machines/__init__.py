@@ -20,6 +20,7 @@ cases      the cluster layers and earlier releases as parameters, and which of t
 witness    what really happened, and the rules that hold in every test
 services   the resources of most tests
 page       a web page on a floating address, and a client that counts its gaps
+key_rotation  a key rotation on corosync that a power cut interrupts
 recipes    a cluster to which a test adds a recipe of the manual
 proxy_recipe  the recipe for a proxy, with its backend
 shop       a pair with two networks and one service of each common kind

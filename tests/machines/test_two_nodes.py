@@ -8,6 +8,7 @@ from tests.lab.hosts import wait_until
 from tests.machines import services
 from tests.machines.cases import LAYERS
 from tests.machines.cluster import INSTALL, TIMEOUT_S, booted, deliver_package, image_for, running
+from tests.machines.key_rotation import await_locked_out, interrupt_rotation
 from tests.machines.witness import logged_events
 
 STOPPING_RELEASE = "0.3.0"
@@ -46,6 +47,8 @@ def test_the_survivor_keeps_and_restarts_its_services_while_it_cannot_fence(laye
         cluster.witness.unfenceable.add(idle)
         with cluster.disturbing(survivor, without=[idle]):
             cluster.switch.has_power = False
+            if layer == "corosync":
+                interrupt_rotation(cluster, survivor)
             cluster[idle].power_off()
             await_failed_fencing(cluster[survivor])
             cluster.run(survivor, "systemctl kill --signal KILL shop")
@@ -57,6 +60,10 @@ def test_the_survivor_keeps_and_restarts_its_services_while_it_cannot_fence(laye
         with cluster.disturbing(survivor):  # the device may move
             cluster.switch.has_power = True
             cluster[idle].power_on()
+            if layer == "corosync":  # the power cut has left it with the wrong key
+                await_locked_out(cluster, idle)
+                assert events_since(cluster, count) == restart
+                assert "in contact again" in cluster.run(idle, "ha keys rotate")
         assert events_since(cluster, count) == [*restart, (idle, "start", services.CLONED)]
         cluster.check_services()
 
