@@ -41,7 +41,7 @@ def main(root: Root) -> int:
     try:
         written = load_as_member(root)
         addresses = host_names.resolve(root, written, update_cache=True)
-        ha_cf, keys = _of_this_node(written, addresses), load_authkeys(root)
+        ha_cf, keys = _of_this_node(written, addresses, node), load_authkeys(root)
         _record_cut_keys(root)
         if os.environ.get(FRESH_START_VARIABLE) and (problem := taken_ports(ha_cf.media)):
             raise HaCfError((problem,))
@@ -58,7 +58,7 @@ def main(root: Root) -> int:
         Media([*ha_cf.media, *(medium for ping in ha_cf.ping for medium in ping.media())]),
         Register(root),
         KeyFile(root),
-        Reload(lambda: _of_this_node(load_as_member(root), addresses)),
+        Reload(lambda: _of_this_node(load_as_member(root), addresses, node)),
     ]
     beat = beat_times(ha_cf.times)
     return run_worker("heartbeat", machine, root=root, adapters=adapters, beat=beat, settings=settings)
@@ -88,13 +88,19 @@ def _record_cut_keys(root: Root) -> None:
         print(f"heartbeat: {problem}; trying again at the next start", file=sys.stderr)
 
 
-def _of_this_node(written: HaCf, addresses: Mapping[host_names.Host, str]) -> HaCf:
-    """Return ha.cf with these addresses for its host names, and without the lines that name this very host."""
+def _of_this_node(written: HaCf, addresses: Mapping[host_names.Host, str], node: str) -> HaCf:
+    """Return ha.cf with these addresses for its host names, and without the lines that name this very host.
+
+    The only node of a cluster keeps those lines without their address, so that a node that is added can reach it.
+    """
     ha_cf = host_names.with_addresses(written, addresses)
-    others = (
+    others = [
         medium
         for line, medium in zip(written.media, ha_cf.media, strict=True)
         # A name that is new at a reload stays unresolved: changed media need a restart anyway.
         if is_host_name(medium.address) or not (is_own_line(medium) or host_names.is_own_name(line, medium))
-    )
+    ]
+    if ha_cf.nodes == (node,):
+        opened = {medium.name for medium in others}
+        others += [replace(medium, address="") for medium in ha_cf.media if medium.name not in opened]
     return replace(ha_cf, media=tuple(dict.fromkeys(others)), apiauth=numeric_apiauth(ha_cf.apiauth))

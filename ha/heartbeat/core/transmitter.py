@@ -65,7 +65,7 @@ class Transmitter:
         for medium in ha_cf.media:
             self.links[medium.name] = medium.link
             peers = self.peers.setdefault(medium.name, [])
-            if medium.peer not in peers:
+            if medium.peer not in peers and (medium.peer or not medium.kind.startswith(UNICAST)):
                 peers.append(medium.peer)
         self.unicast_media = [medium for medium in self.peers if medium.startswith(UNICAST)]
 

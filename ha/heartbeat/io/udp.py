@@ -18,6 +18,7 @@ from collections.abc import Callable
 from typing import Protocol, TypeAlias
 
 from ha.heartbeat.model.medium import Medium, MediumKind, peer_name
+from ha.network_interfaces import interface_entries
 
 RECEIVE_BUFFER_BYTES = 4 * 1024 * 1024  # what we ask for; the kernel's net.core.rmem_max may give less
 SIOCGIFBRDADDR = 0x8919  # linux/sockios.h
@@ -116,7 +117,7 @@ class Ucast(Datagrams):
         except OSError:
             self.socket.close()
             raise
-        self._targets = {medium.peer: self._address(medium, medium.address, medium.port) for medium in media}
+        self._targets = {each.peer: self._address(each, each.address, each.port) for each in media if each.peer}
         self._names = {address[:2]: peer for peer, address in self._targets.items()}
         if self.family == socket.AF_INET:
             self.socket.setsockopt(socket.IPPROTO_IP, IP_RECVERR, 1)
@@ -294,14 +295,19 @@ def _broadcast_address(udp: socket.socket, interface: str) -> str:
 
 
 def is_own_address(address: str) -> bool:
-    """Return True if this host has the address, which is so if the kernel would use it as the source to reach it."""
+    """Return True if this host has the address.
+
+    The kernel then uses it as the source to reach it, or another one if it is a further address of its subnet.
+    """
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     with socket.socket(family, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC) as probe:
         try:
             probe.connect((address, 9))  # sends nothing
         except OSError:
             return False
-        return bool(probe.getsockname()[0] == address)
+        if probe.getsockname()[0] == address:
+            return True
+    return any(str(each.address) == address for each in interface_entries())
 
 
 def is_own_line(medium: Medium) -> bool:

@@ -44,8 +44,8 @@ class Medium(Struct, frozen=True):
 
     @property
     def peer(self) -> str:
-        """Return the peer's address as used in `ha.machine.Wire.peer`, or "" for a medium that all nodes share."""
-        return peer_name(self.address, self.port) if self.kind in ("ucast", "ucast6") else ""
+        """Return the peer's address as used in `ha.machine.Wire.peer`, or "" if the line names no single peer."""
+        return peer_name(self.address, self.port) if self.kind in ("ucast", "ucast6") and self.address else ""
 
 
 def is_socket_name(text: str) -> bool:

@@ -87,3 +87,16 @@ def test_nodes_are_added_and_deleted_while_the_cluster_runs(machines: Machines) 
     wait_for(lambda: "gamma is deleted" in (machines.root("gamma").log_dir / "ha-log").read_text(),
              "gamma has been told", 60)  # fmt: skip
     assert nodes_by(machines, "alpha") == "alpha+ beta+ delta+"
+
+
+def test_a_cluster_of_one_node_grows_without_a_change_of_its_ha_cf() -> None:
+    with bare_machines() as made:
+        (made.folder / "first.xml").write_text(CONFIGURATION)
+        done = made.type("alpha", "ha", "cluster", "init", "trial", "--node", f"alpha={made.address('alpha')}",
+                         "--self", "alpha", "--cib", str(made.folder / "first.xml"))  # fmt: skip
+        assert done.returncode == 0, done.stderr
+        made.start("alpha")
+        join(made, "beta", "--new")
+        wait_for(lambda: made.type("alpha", "ha", "node", "add", "beta").returncode == 0, "beta is added", 60)
+        made.start("beta")
+        wait_for(lambda: nodes_by(made, "alpha", "beta") == "alpha+ beta+", "both are members", 60)

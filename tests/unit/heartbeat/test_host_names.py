@@ -57,7 +57,7 @@ def test_names_become_addresses_and_a_ping_node_keeps_its_name(root, resolver):
 
 def test_the_own_name_and_a_second_name_of_one_host_are_dropped():
     written = parse("node a b\nbindaddr 192.0.2.1\nucast eth0 a\nucast eth0 b\nucast eth0 192.0.2.2\n", "f")
-    ha_cf = _of_this_node(written, {("a", 4): "127.0.1.1", ("b", 4): "192.0.2.2"})
+    ha_cf = _of_this_node(written, {("a", 4): "127.0.1.1", ("b", 4): "192.0.2.2"}, "a")
     assert [medium.peer for medium in ha_cf.media] == ["192.0.2.2:694"]
 
 
