@@ -17,7 +17,9 @@ SUFFIX = ".new"
 """The suffix of the temporary file that is written next to the target."""
 
 
-def replace(target: Path, data: bytes, *, mode: int = 0o600, durable: bool = True) -> None:
+def replace(
+    target: Path, data: bytes, *, mode: int = 0o600, durable: bool = True, owner: tuple[int, int] | None = None
+) -> None:
     """Atomically replace the target with a file that contains `data`.
 
     With `durable`, the file is on stable storage on return; without it, a power cut may bring the old file back. Of two
@@ -28,6 +30,8 @@ def replace(target: Path, data: bytes, *, mode: int = 0o600, durable: bool = Tru
     descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NOFOLLOW | os.O_CLOEXEC, mode)
     try:
         try:
+            if owner is not None:
+                os.fchown(descriptor, *owner)
             os.fchmod(descriptor, mode)  # regardless of the umask
             write_all(descriptor, data)
             if durable:

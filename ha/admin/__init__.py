@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Administers the nodes' machines as root. This is the map. Imports point down it, which pyproject.toml enforces.
 
+    nodes                               creates a cluster and changes its nodes, with parts of the next four
     adoption, backup, roll, rotation    the commands that coordinate several nodes; none imports another
     node_copy                           the one list of what a node needs; reads it here, installs it elsewhere
     services                            starts, stops and enables the cluster software
@@ -21,6 +22,7 @@ To add a command that runs steps on the nodes, follow `rotation`:
 SERVERS = {
     "adoption": "ha.admin.adoption.node",
     "backup": "ha.admin.backup.node",
+    "nodes": "ha.admin.nodes.node",
     "roll": "ha.admin.roll.successor",
     "rotation": "ha.admin.rotation.node",
 }

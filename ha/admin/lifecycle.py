@@ -74,6 +74,16 @@ def is_running(root: Root) -> bool:
     return _run("find the state of", _rmd(root, "--status"), _NOT_RUNNING) != _NOT_RUNNING
 
 
+def check(root: Root) -> None:
+    """Raise ClientError with the reason if this node could not start with its files."""
+    _run("start", _rmd(root, "--check"))
+
+
+def reload(root: Root) -> None:
+    """Restart this node's workers with its present files, and return when it is back in the cluster."""
+    _run("reload", _rmd(root, "--reload"))
+
+
 def configured_nodes(root: Root) -> list[str]:
     """Return the nodes of the running cluster, or those in ha.cf or corosync.conf while this node is stopped."""
     if listens(root.socket_address("ccm")) and (view := nodes.current_view(root)) is not None:

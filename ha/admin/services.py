@@ -9,10 +9,13 @@ from typing import Literal, TypeAlias
 from ha.admin import lifecycle
 from ha.admin.command_names import PACKAGE
 from ha.admin.kit import systemd
+from ha.admin.kit.programs import run
+from ha.admin.kit.progress import wait_while
 from ha.admin.kit.shell import Shell
 from ha.client import nodes
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.source.cluster_layer import node_settings
 from ha.ipc.client import listens
 from ha.rmd.io.mode import ClusterLayer
 from ha.rmd.io.pacemaker import running_pacemaker
@@ -23,6 +26,7 @@ _UNITS: dict[ClusterLayer, tuple[Unit, ...]] = {
     "heartbeat": ("heartbeat", "sbd"),
     "corosync": ("heartbeat", "sbd", "corosync", "corosync-qdevice"),
 }
+BOOT_WAIT_S = 30
 _FOLLOWER = "pacemaker"
 """In an adopted cluster, this unit starts Heartbeat at boot."""
 
@@ -58,12 +62,37 @@ class Services:
             elif not state:
                 yield f"{unit}.service is missing: install the package {PACKAGE if unit == 'heartbeat' else unit}"
 
+    def start_obstacles(self, layer: ClusterLayer) -> list[str]:
+        """Return the reasons why `start` cannot work on this machine, whatever is installed."""
+        is_possible = layer == "heartbeat" or self._has_units
+        return [] if is_possible else ["this command starts a node on corosync only with systemd"]
+
+    def check(self, layer: ClusterLayer) -> None:
+        """Raise ClientError if this stopped node could not start with its files."""
+        if layer == "corosync":  # rmd's check needs a corosync that runs with them
+            run("corosync", "-t")
+        else:
+            lifecycle.check(self._root)
+
+    def await_boot(self) -> None:
+        """Wait for a while until systemd has finished the boot, in which it may start the node."""
+        if self._has_units:
+            wait_while(lambda: systemd.system_state() in ("initializing", "starting"), BOOT_WAIT_S, poll_s=0.3)
+
+    def reload(self, layer: ClusterLayer) -> None:
+        """Load ha.cf on this node, or corosync.conf on all, while the resources keep running."""
+        if layer == "corosync":
+            run("corosync-cfgtool", "-R")
+        else:
+            lifecycle.reload(self._root)
+
     def enable(self, units: Iterable[Unit]) -> None:
         self._systemctl("enable", *units)
 
     def start(self, layer: ClusterLayer, timeout_s: float) -> None:
         if layer == "corosync":  # Debian has started it with its example file
-            self._systemctl("restart", "corosync", *{"corosync-qdevice"}.intersection(self.enabled_units(layer)))
+            has_device = node_settings(self._root).quorum_device_wait_ms is not None
+            self._systemctl("restart", "corosync", *["corosync-qdevice"] * has_device)
         self._cluster_verb("start", "--no-wait", timeout_s=timeout_s)
 
     def await_online(self, names: Iterable[str], timeout_s: float) -> None:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping
+from pathlib import Path
 
 from ha.environment.files import read_environment
 from ha.root import Root
@@ -33,7 +34,13 @@ def pass_to_workers(root: Root, *, is_node_start: bool) -> None:
     for name in (KEY_LOCATION, TLS_PRIORITIES, ACTION_LIMIT):
         os.environ[_FROM_FILES + name] = value_of(variables, name)
     if is_node_start:
-        os.environ[_STATE_AT_START] = os.environ.get(START_STATE) or value_of(variables, START_STATE)
+        chosen = os.environ.get(START_STATE) or value_of(variables, START_STATE)
+        os.environ[_STATE_AT_START] = "standby" if os.path.exists(standby_marker(root)) else chosen
+
+
+def standby_marker(root: Root) -> Path:
+    """Return the file that makes a new node start in standby, whatever its setting is, while it is being tested."""
+    return root.state_dir / "start-in-standby"
 
 
 def state_at_start() -> str:

@@ -11,6 +11,7 @@ On each node:
 
     node            serves the requests
     removing        removes the files that `ha.admin.node_copy` lists, and the state
+    occupancy       which files show that a machine is not empty
     stored_state    the CIB and the node list on disk
     addresses       where a node can be reached, and whether a node of the original cluster answers there
     probing         asks the agents whether resources still run

@@ -26,11 +26,15 @@ FOLDER = "/var/backups/heartbeat"
 
 
 class Destroy:
-    def __init__(self, shell: Shell, folder: Path, timeout_s: float, *, everywhere: bool) -> None:
-        """Find the nodes and check them. This changes nothing. The backup will go to `folder`."""
+    def __init__(self, shell: Shell, folder: Path, timeout_s: float, *, everywhere: bool, node: str = "") -> None:
+        """Find the nodes and check them. This changes nothing. The backup will go to `folder`.
+
+        `node` takes the place of this node, except that the backup stays here.
+        """
         self._shell, self._folder, self._timeout_s = shell, folder, timeout_s
         self._peers = peers = peers_of(shell, timeout_s)
-        self._own = own = peers.ask(peers.own, Describe(), Description)
+        self._node = node or peers.own
+        self._own = own = peers.ask(self._node, Describe(), Description)
         if everywhere and own.content and own.content.mistake:
             text = f"cannot find the other nodes: {own.content.mistake}. "
             raise ClientError(Exit.CONFIGURATION, text, "Correct that, or destroy each node by itself")
@@ -53,11 +57,11 @@ class Destroy:
             stopped = saving.contents_of(on_all(self._describe, self._intact))
             self._require_stopped(stopped)
             self._save(stopped, report)
-            for name in sorted(stopped, key=lambda name: name != peers.own):
+            for name in sorted(stopped, key=lambda name: name != self._node):
                 cluster, nodes = stopped[name].cluster, (*self.nodes, *self.remaining)
                 peers.send(Retire(Destruction(name, cluster.name, cluster.layer, nodes, (*self.backups,))), [name])
-        peers.send(Remove(), (name for name in self.nodes if name != peers.own))
-        peers.ask(peers.own, Remove(), object)
+        peers.send(Remove(), (name for name in self.nodes if name != self._node))
+        peers.ask(self._node, Remove(), object)
 
     def _describe(self, name: str) -> Description:
         return saving.describe(self._shell, name, self._own)

@@ -17,10 +17,9 @@ from msgspec.structs import replace
 
 from ha import node_config, whole_file
 from ha.admin import node_copy
-from ha.admin.backup import addresses, probing, removing, requests, stored_state
+from ha.admin.backup import addresses, occupancy, probing, removing, requests, stored_state
 from ha.admin.backup.archive import Shared
 from ha.admin.backup.requests import Content, Description, Destruction, Inspection, NodeBackup, Request
-from ha.admin.kit import systemd
 from ha.admin.kit.cib_text import view
 from ha.admin.kit.server import Server, load_record, store_record
 from ha.admin.kit.shell import own_name
@@ -28,11 +27,9 @@ from ha.admin.node_copy import HA_CF, NODEINFO, Entry, NodeCopy, PathError
 from ha.admin.services import Services
 from ha.admin.setup.own import with_own_interfaces
 from ha.admin.setup.plan import PlanError
-from ha.cib.io import pacemaker_folder
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.source import restore_maintenance
-from ha.corosync.io.conf import is_example
 from ha.heartbeat.io.udp import is_own_address
 from ha.heartbeat.model.ha_cf import HaCfError
 from ha.rmd.io.directories import DirectoryError, prepare
@@ -48,8 +45,8 @@ class Node(Server):
     def __init__(self, root: Root, services: Services | None = None) -> None:
         super().__init__(root)
         self._services = services or Services(root)
-        self._restore_record = root.state_dir / "restoring"
-        self._destruction_record = root.state_dir / "destroying.json"
+        self._restore_record = root.state_dir / occupancy.RESTORE_RECORD
+        self._destruction_record = root.state_dir / occupancy.DESTRUCTION_RECORD
 
     def serve(self, request: Request) -> object:
         try:
@@ -68,7 +65,7 @@ class Node(Server):
         with contextlib.suppress(ClientError, ConfigError, HaCfError, OSError):  # the first request reports these
             if destruction := self._destruction():
                 others = destruction.nodes
-            elif self._cluster_files():
+            elif occupancy.cluster_files(self._root):
                 listed = stored_state.membership(self._root).nodes if cluster_layer(self._root) == "heartbeat" else None
                 others = listed.votes if listed else node_config.load(self._root).nodes
         return sorted({self.name(), *others})
@@ -77,7 +74,7 @@ class Node(Server):
         match request:
             case requests.Describe():
                 destruction = self._destruction()
-                has_content = destruction is None and bool(self._cluster_files())
+                has_content = destruction is None and bool(occupancy.cluster_files(self._root))
                 return Description(self.name(), self._content() if has_content else None, destruction)
             case requests.Inspect(seeks_original, backup):
                 return self._inspect(backup, seeks_original=seeks_original)
@@ -98,11 +95,6 @@ class Node(Server):
             case requests.Remove():
                 self._remove()
         return None
-
-    def _cluster_files(self) -> list[Path]:
-        root = self._root
-        paths = (root.ha_cf, root.authkeys, root.cib_dir / "cib.xml", root.cib_dir / "journal", self._restore_record)
-        return [path for path in paths if os.path.lexists(path)]
 
     # Backup ----------------------------------------------------------------------------------------------------------
 
@@ -137,15 +129,14 @@ class Node(Server):
                 return Inspection("restored")
             if is_running:
                 return Inspection("running")
-            if found := self._in_the_way(backup):
+            if found := occupancy.occupying_files(root, backup.cluster.layer):
                 return Inspection("occupied", (f"there is a cluster here already: {', '.join(map(str, found))}",))
         missing = (each.address for each in copy.endpoints if each.is_required and not is_own_address(each.address))
         obstacles = [
             *(f"this machine lacks the node's address {address}: set it up first" for address in missing),
             *node_copy.obstacles(root, self._adapted(backup), backup.cluster.layer),
+            *self._services.start_obstacles(backup.cluster.layer),
         ]
-        if backup.cluster.layer == "corosync" and not systemd.has_units(root):
-            obstacles.append("a cluster on corosync is restored only with systemd, which has to restart corosync")
         signs = map(addresses.sign_of_original, copy.endpoints if seeks_original else ())
         return Inspection("empty", tuple(obstacles), tuple(filter(None, signs)))
 
@@ -154,15 +145,6 @@ class Node(Server):
         traces = (self._root.cib_dir / "journal", self._root.state("haresources"))
         is_unused = self._restore_record.exists() and not any(map(Path.exists, traces))
         return is_unused and self._restore_record.read_bytes() == _record_of(backup)
-
-    def _in_the_way(self, backup: NodeBackup) -> list[Path]:
-        root, paths = self._root, [self._destruction_record]
-        if backup.cluster.layer == "corosync":  # the node would take over a newer CIB from Pacemaker's folder
-            paths += [
-                root.path(pacemaker_folder.FOLDER) / "cib.xml",
-                *([] if is_example(root) else [root.corosync_conf]),
-            ]
-        return [*self._cluster_files(), *filter(Path.exists, paths)]
 
     def _adapted(self, backup: NodeBackup) -> NodeCopy:
         """Return the node's files for this machine, whose host name and interface names may be new."""

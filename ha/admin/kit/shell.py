@@ -31,10 +31,14 @@ class Shell:
         self.root, self.own = root, own
         self.login = Login.read(root)
         """Read once, because a restore or a destroy changes the file while it still has to reach the nodes."""
+        self.hosts: dict[str, str] = {}
+        """The address at which to reach a node whose name does not lead to it."""
 
     def run(self, node: str, *command: str, data: bytes = b"", timeout_s: float = TIMEOUT_S) -> bytes:
         """Run a command with `data` as its input, and return its output. Raises ClientError (69) if it fails."""
-        return output_of(self.login, self.command_line(node, command), node, command, data, timeout_s)
+        return output_of(
+            self.login, self.command_line(node, command), self.hosts.get(node, node), command, data, timeout_s
+        )
 
     def stream(self, node: str, script: str, on_line: Callable[[str], None], timeout_s: float) -> int | None:
         """Run a shell script without input, and pass on each line that it prints. Raises ClientError (69).
@@ -59,7 +63,7 @@ class Shell:
         """Return the arguments of the local process that runs the command on the node. Each word stays one word."""
         local = self.root if node == self.own else playground_node(self.root, node, self.login)
         if local is None:
-            return remote_command_line(self.login, node, command)
+            return remote_command_line(self.login, self.hosts.get(node, node), command)
         path = f"PATH={os.path.dirname(sys.executable)}{os.pathsep}{os.environ.get('PATH', os.defpath)}"
         return ["env", path, *([f"HA_ROOT={local.prefix}"] if local.prefix else []), *command]
 

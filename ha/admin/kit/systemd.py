@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from ha.admin.kit.programs import TIMEOUT_S, run
+from ha.admin.kit.programs import TIMEOUT_S, execute, run
 from ha.root import Root
 
 HEARTBEAT, PACEMAKER = "heartbeat.service", "pacemaker.service"
@@ -26,3 +26,8 @@ def systemctl(*arguments: str, timeout_s: float | None = TIMEOUT_S) -> str:
 def show(unit: str, name: str) -> str:
     """Return a property of a unit, such as UnitFileState or ActiveState."""
     return systemctl("show", f"--property={name}", "--value", "--", unit).strip()
+
+
+def system_state() -> str:
+    """Return the state of the whole system, such as starting or running."""
+    return execute("systemctl", "is-system-running").stdout.strip()

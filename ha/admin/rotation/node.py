@@ -42,7 +42,7 @@ class Node(Server):
         lines = [line for line in self.ask_heartbeat().nodes if line.kind == "normal"]
         if away := [line.node for line in lines if line.state not in ("up", "active") and line.node not in without]:
             text = f"nodes are away, and could not return with the old key: {', '.join(away)}"
-            raise ClientError(Exit.UNSAFE, f"{text}. ", "Start them, or remove them with `ha node delete`")
+            raise ClientError(Exit.UNSAFE, f"{text}. ", "Start them, or remove them with `ha cluster remove-node`")
         return [line.node for line in lines]
 
     def ask_heartbeat(self) -> Nodes:

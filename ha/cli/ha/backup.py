@@ -164,7 +164,7 @@ def destroy(everywhere: bool, yes: bool, dry_run: bool, timeout: float, root: Ro
     json_answer.add_fields(backups=work.backups)
     terminal.line(f"the cluster is removed from {names}; its backup is {work.backups[0]}")
     if work.remaining and not everywhere:
-        terminal.line(f"If {names} leaves for good, run `ha node delete {names}` and `ha keys rotate` on another node.")
+        terminal.line(f"If {names} leaves for good, run on another node: ha cluster remove-node {names}")
 
 
 def _shell(root: Root) -> Shell:

@@ -83,6 +83,11 @@ def check_way(root: Root, files: list[NewFile], force: bool, *, changes_layer: b
         raise ClientError(Exit.CANNOT_CREATE, f"{error.filename}: {error.strerror}: ", remedy) from error
 
 
+def require_room(root: Root, files: list[NewFile]) -> None:
+    """Raise ClientError or OSError unless `write_files` would replace no cluster."""
+    _replaced(root, files, force=False)
+
+
 def write_files(root: Root, files: list[NewFile], dry_run: bool, force: bool, *, changes_layer: bool = False) -> None:
     replaced = check_way(root, files, force, changes_layer=changes_layer)
     json_answer.add_fields(files=[str(file.path) for file in files])

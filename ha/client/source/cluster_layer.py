@@ -37,8 +37,8 @@ def deleting_node(name: str) -> ClientError:
     return ClientError(
         Exit.ERROR,
         f"{name} is in corosync's node list. ",
-        f"Stop the cluster and corosync on it, remove it from {_RELOAD}; "
-        f"then repeat this command. Or run: pcs cluster node remove {name}",
+        f"Run `ha cluster remove-node {name}`. Without ssh, stop the cluster and corosync on it, remove it from "
+        f"{_RELOAD}; then repeat this command. Or run: pcs cluster node remove {name}",
     )
 
 

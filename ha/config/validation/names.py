@@ -61,7 +61,9 @@ def node_findings(tree: Tree, members: Sequence[str]) -> Iterator[Finding]:
         if re.sub(r"\d", "", suggestion) == re.sub(r"\d", "", node_key(each.name)):
             suggestion = ""  # n3 is another node than n1, and no misspelling
         text = f"{each.place}: unknown node {each.name!r}"
-        remedy = f"if that node was deleted, remove the reference; to add it, run: ha node add {each.name}"
+        remedy = (
+            f"if that node was deleted, remove the reference; to add it, run: ha cluster add-node {each.name}=ADDRESS"
+        )
         yield Finding(
             each.severity,
             "node",

@@ -48,6 +48,8 @@ class Section(Struct):
     sections: list[Section] = []
     items: list[tuple[str, Setting | Section]] = []
     """Every setting and subsection with its name, in the order of the file."""
+    end_line: int = 0
+    """The line of its closing brace."""
 
     def get(self, key: str, default: str = "") -> str:
         return self.settings[key].value if key in self.settings else default
@@ -182,7 +184,7 @@ class _Tree:
             problem = f"invalid line {self._text(line)[:40]!r}: a }} needs a line of its own"
             self.refuse(number, with_comment_rule(problem, self._text(line)))
         if len(self._open) > 1:
-            self._open.pop()
+            self._open.pop()[0].end_line = number
         elif line == b"}":
             self.refuse(number, "unmatched }")
 

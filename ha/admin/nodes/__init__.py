@@ -1,0 +1,21 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""`ha cluster init --all`, `add-node`, `replace-node` and `remove-node`. Functions raise ClientError.
+
+Each command first looks at the cluster and the machines, and derives the remaining steps from what it finds. So the
+same command finishes an interrupted one. The command's node coordinates:
+
+    creating, adding, replacing, removing   the checks and the order of the steps of each command
+    admission                               installs and starts a new machine, and tests it in standby
+    lockout                                 changes the keys, so that a former machine cannot join
+    spreading                               changes the nodes and addresses in the other nodes' settings
+    situation                               what a command has found; its refusals and warnings are pure functions
+    cluster                                 reads and changes the running cluster
+    unfinished                              the commands that have begun on this node, and have not finished
+    requests                                what the coordinator sends to a machine, and the answers
+
+On each machine:
+
+    node                    serves the requests
+    reading                 reads the node's settings
+    ha_cf, corosync_conf    edit the text of these files
+"""

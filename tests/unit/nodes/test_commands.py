@@ -1,0 +1,186 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What the commands refuse, what they warn of, and when a new node stays in standby."""
+
+import re
+
+import pytest
+
+from ha.admin.nodes.creating import Creation
+from ha.client.errors import ClientError
+from ha.environment.settings import standby_marker
+
+ADD = "n4=192.0.2.4"
+
+
+def with_facts(**facts):
+    return lambda world: world.changed_facts.update(facts)
+
+
+def with_obstacle(kind):
+    return lambda world: world.obstacles[kind].append(f"the obstacle of {kind}")
+
+
+def lose(name, *, is_fenced=True, address=None):
+    def fault(world):
+        world.cut_power(name, is_fenced=is_fenced)
+        world.new_machine(name, address)
+
+    return fault
+
+
+def occupy_n4(world):
+    world["n4"].write("/etc/ha.d/ha.cf", "cluster other\nnode n4\nbcast eth0\n")
+
+
+def stop_n3(world):
+    world["n3"].runs = False
+
+
+def lose_two(world):
+    world.cut_power("n2")
+    lose("n3", address="192.0.2.33")(world)
+
+
+REFUSALS = [
+    (1, with_obstacle("fencing"), "addition", "n2=192.0.2.2", "the obstacle of fencing"),
+    (3, None, "addition", "n4=192.0.2.3", "address 192.0.2.3 is given twice"),
+    (3, None, "addition", "n4=192.0.2.4,198.51.100.4", "the cluster has 1 network"),
+    (3, None, "addition", "n4=2001:db8::4", "IPv4 or IPv6"),
+    (3, None, "addition", "n4=192.0.2.9", "lacks the address 192.0.2.9"),
+    (3, None, "addition", "n5=192.0.2.5", "no route to n5"),
+    (3, None, "addition", "n1=192.0.2.1", "only on another online node: run it on n2"),
+    (3, occupy_n4, "addition", ADD, "not empty: it has node n4 of cluster other"),
+    (3, lose("n3"), "addition", ADD, "n3 is offline"),
+    (3, lose("n3"), "addition", "n3=192.0.2.3", "n3 is a node already"),
+    (3, with_facts(has_quorum=False), "addition", ADD, "no quorum"),
+    (
+        3,
+        with_facts(device_obstacles=("the quorum device does not vote for n2",)),
+        "addition",
+        ADD,
+        "the quorum device does not vote",
+    ),
+    (3, with_facts(in_cib=frozenset({"n4"})), "addition", ADD, "the CIB has a node n4"),
+    (3, None, "replacement", "n3", "n3 is online"),
+    (3, None, "replacement", "n3=192.0.2.3", "n3 is online"),
+    (3, None, "replacement", "n3=192.0.2.4", "n3 is online"),
+    (3, None, "replacement", "n4", "n4 is not a node"),
+    (3, lose("n3", is_fenced=False), "replacement", "n3", "ha fencing confirm n3"),
+    (3, stop_n3, "replacement", "n3", "not empty: it has node n3"),
+    (3, lose_two, "replacement", "n3=192.0.2.33", "n2 is offline"),
+    (3, None, "removal", "n4", "n4"),
+    (3, with_obstacle("absence"), "removal", "n3", "the obstacle of absence"),
+    (3, lose("n2"), "removal", "n3", "n2 is offline"),
+    (3, lose("n3", is_fenced=False), "removal", "n3", "ha fencing confirm n3"),
+]
+
+
+@pytest.mark.parametrize(("nodes", "fault", "command", "argument", "cause"), REFUSALS)
+def test_a_refusal_names_its_cause_and_changes_nothing(machines, nodes, fault, command, argument, cause):
+    world = machines(nodes).create()
+    if fault:
+        fault(world)
+    before = world.files()
+    with pytest.raises(ClientError, match=cause):
+        getattr(world, command)(argument).run(print)
+    assert world.files() == before and not world.standby
+
+
+def test_no_machine_is_written_if_one_is_not_empty(machines):
+    world = machines(4)
+    occupy_n4(world)
+    before = world.files()
+    with pytest.raises(ClientError, match="n4 is not empty"):
+        Creation(world, "web", world.members, world.layer, 1, has_begun=True)
+    assert world.files() == before
+
+
+def test_a_node_that_fails_the_drill_stays_in_standby_and_is_not_fenced(machines):
+    world = machines(3).create()
+    world.obstacles["drill"].append("nginx is not installed on n4")
+    with pytest.raises(ClientError, match="stays in standby:\nnginx is not installed"):
+        world.addition(ADD).run(print)
+    assert world.standby == {"n4"} and not world.fenced and not standby_marker(world["n4"].root).exists()
+    world.obstacles.clear()
+    world.addition(ADD).run(print)
+    world.assert_whole(["n1", "n2", "n3", "n4"])
+    assert world.fenced == [world["n4"]] and world.addition(ADD).is_done
+
+
+def test_a_fence_device_that_points_at_the_former_machine_is_found_and_that_machine_cannot_join(machines):
+    world = machines(3).create()
+    lose("n3")(world)
+    (world.outlets["n3"],) = world.former
+    with pytest.raises(ClientError, match="this machine has not rebooted"):
+        world.replacement("n3").run(print)
+    assert world.former[0].runs and world.ring_of(world.former[0]) == world.former and world.standby == {"n3"}
+    world.outlets.clear()
+    world.replacement("n3").run(print)
+    world.assert_whole(["n1", "n2", "n3"])
+
+
+@pytest.mark.parametrize(("tests_fencing", "has_fencing"), [(False, True), (True, False)])
+def test_no_node_is_fenced_if_that_is_waived_or_disabled(machines, tests_fencing, has_fencing):
+    world = machines(1).create()
+    world.changed_facts["has_fencing"], world["n2"].is_tested = has_fencing, True
+    world.obstacles["fencing"] += ["no device"] * (not has_fencing)
+    world.addition("n2=192.0.2.2", tests_fencing).run(print)
+    world.assert_whole(["n1", "n2"])
+    assert not world.fenced
+
+
+@pytest.mark.parametrize(("fault", "risk"), [
+    (with_facts(why_no_rotation="corosync uses none"), "keeps valid keys.*corosync uses none"),
+    (lambda world: world.cut_power("n4"), "keeps valid keys.*n4 could not return"),
+    (with_facts(runs_without_quorum="no-quorum-policy=ignore"), "no-quorum-policy=ignore"),
+    (with_facts(was_forced=True), "forced"),
+    (with_facts(has_quorum_device=True), "certificate"),
+])  # fmt: skip
+def test_the_commands_say_beforehand_if_the_former_machine_could_do_harm(machines, fault, risk):
+    world = machines(4).create()
+    lose("n3")(world)
+    assert world.replacement("n3").risks() == []
+    fault(world)
+    (text,) = world.replacement("n3").risks()
+    assert re.search(risk, text)
+    world["n3"].is_on = False
+    assert text in world.removal("n3").risks()
+
+
+def test_a_machine_is_reached_by_its_address_if_its_name_leads_to_the_former_one(machines):
+    world = machines(3).create()
+    world.cut_power("n3")
+    world.outlets["n3"] = world["n4"]
+    work = world.replacement("n3=192.0.2.4")
+    assert world.hosts == {"n3": "192.0.2.4"}
+    world["n4"].name = "n3"
+    work.run(print)
+    assert world["n4"].root.node_name(anew=True) == "n3" and world["n4"] in world.ring_of(world["n1"])
+
+
+def test_a_node_that_was_in_standby_stays_so_at_its_new_address(machines):
+    world = machines(2).create()
+    world["n2"].addresses.append("192.0.2.22")
+    world.standby.add("n2")
+    world.replacement("n2=192.0.2.22").run(print)
+    assert world.standby == {"n2"} and world.online() == {"n1", "n2"} and not world.fenced
+
+
+def test_nodes_that_were_added_later_find_each_other_without_the_first(machines):
+    world = machines(1).create()
+    for name in ("n2", "n3"):
+        world.addition(f"{name}=192.0.2.{name[1]}").run(print)
+    world.cut_power("n1")
+    for name in ("n2", "n3"):
+        world[name].boot()
+    assert world.ring_of(world["n2"]) == [world["n2"], world["n3"]]
+
+
+def test_a_removed_node_is_saved_and_emptied_and_can_be_added_again(machines):
+    world = machines(3).create()
+    world.obstacles["absence"].append("web can run only on n3")
+    world.removal("n3", force=True).run(print)
+    assert not world["n3"].root.ha_cf.exists() and len(list((world.folder / "backups").iterdir())) == 1
+    world["n3"].write("/etc/ha.d/nodeinfo", "n3\n")
+    world.addition("n3=192.0.2.3").run(print)
+    world.assert_whole(["n1", "n2", "n3"])
