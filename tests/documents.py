@@ -129,10 +129,11 @@ def blocks(document: Path) -> Iterator[Block]:
 
 
 def blocks_below(document: Path, section: str) -> list[Block]:
-    """Return the blocks between a heading of the second level and the next one."""
+    """Return the blocks between a heading of the second or third level and the next one that is not below it."""
     lines = document.read_text().splitlines()
-    begin = lines.index(f"## {section}")
-    end = next((n for n, line in enumerate(lines) if n > begin and line.startswith("## ")), len(lines))
+    ends = ("## ",) if f"## {section}" in lines else ("## ", "### ")
+    begin = lines.index(f"{ends[-1]}{section}")
+    end = next((n for n, line in enumerate(lines) if n > begin and line.startswith(ends)), len(lines))
     return [block for block in blocks(document) if begin < block.line < end]
 
 

@@ -2,8 +2,7 @@
 """Follows docs/tutorial.md on three machines, from the package, and compares the output that the page shows.
 
 A fourth machine plays the libvirt host. The stock fence_virsh logs in to it, and its `virsh` works the power switch.
-On corosync, the steps that docs/howto/corosync.md adds are typed too. HA_UPDATE_GOLDEN=1 writes output that differs
-into the page.
+HA_UPDATE_GOLDEN=1 writes output that differs into the page.
 """
 
 from __future__ import annotations
@@ -27,13 +26,10 @@ from tests.real.support.false_alarms import assert_no_false_alarm
 PAGE = REPOSITORY / "docs" / "tutorial.md"
 REPEATED = ("curl ", "ha status")
 """Commands that only read. The reader repeats them until the cluster has converged."""
-HOSTS = {"every node": ("n1", "n2", "n3"), "the others": ("n2", "n3"), "the libvirt host": ("n4",)}
-MOVING = ("service heartbeat start", "ha node ")
+HOSTS = {"every node": ("n1", "n2", "n3"), "the libvirt host": ("n4",)}
+MOVING = ("virsh start", "ha node ")
 """The commands after which the page expects resources to move."""
-ON_COROSYNC = {
-    "--profile vm": "--layer corosync",
-    "service heartbeat start": "systemctl restart corosync && service heartbeat start",
-}
+ON_COROSYNC = {"--profile vm": "--layer corosync"}
 VIRSH = f"""#!/bin/bash
 switch() {{
     exec 3<>/dev/tcp/{power_switch.ADDRESS}/{power_switch.PORT}
@@ -70,8 +66,6 @@ def true_output(machine, command, shown):
 def follow(cluster, block, changes):
     """Type a block's commands with these changes, and return each with its true output."""
     machines = [cluster[name] for name in HOSTS.get(block.target, (block.target,))]
-    for machine in machines:
-        machine.await_boot()  # Fencing has switched n1 on again.
     session = []
     for command, shown in block.session:
         typed = command
@@ -99,7 +93,6 @@ def check_power_off_detection(cluster):
         cluster.to_be_fenced.append("n1")
         cluster.run("n4", "virsh destroy n1")
         cluster["n1"].await_boot(after=boots)
-        cluster.run("n1", "service heartbeat start")
     incidents = json.loads(cluster["n2"].run("ha timeline --output-as json").stdout)["incidents"]
     ((answer, dead, *later),) = (each["events"] for each in incidents if each["events"][0]["what"] == "power-status")
     assert "n1 is off" in answer["detail"] and "off according to fence device switch" in dead["detail"]

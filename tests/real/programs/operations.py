@@ -67,7 +67,7 @@ def why_not() -> str:
 def told(section: str) -> Iterator[tuple[str, list[str], bool]]:
     """Return (command, nodes, whether concurrently) for each command below the heading."""
     pages = (REPOSITORY / "docs" / name for name in PAGES)
-    (page,) = (each for each in pages if f"## {section}" in each.read_text().splitlines())
+    (page,) = (each for each in pages if re.search(rf"(?m)^#+ {section}$", each.read_text()))
     typed = [block for block in blocks_below(page, section) if TEST in block.reason]
     assert typed, f"{page.name}: no block below '{section}' names {TEST}"
     for command in (command for block in typed for command in block.commands):
@@ -155,7 +155,7 @@ class Works:
             path = copied[1]
             self.lab[copied[2]].write(f"{copied[3]}/{path.rpartition('/')[2]}", host.read(path), 0o600)
             return
-        if command == "ha cluster join --from n1":  # there is no ssh between the hosts
+        if command in ("ha cluster join --from n1", "ha cluster join invitation"):  # there is no ssh between the hosts
             made = self.lab["n1"].run("rm -f /lab/invitation; ha cluster invite --output /lab/invitation")
             fingerprint = (made.stdout + made.stderr).split()[-1]
             command = f"ha cluster join --fingerprint {fingerprint} /lab/invitation"
@@ -186,10 +186,10 @@ class Works:
         fenced = self.lab.shared / "fence-done-n3"
         wait_for(fenced.exists, "the dead machine is fenced", PATIENCE_S)  # else the new one would be
         self.new_machine("n3")
-        self.follow("Replacing a machine")
+        self.follow("Replacing a machine by hand")
 
     def change_an_address(self) -> None:
-        self.follow("Changing an address")
+        self.follow("Changing an address by hand")
 
     def move_to_another_network(self) -> None:
         for host in self.lab:
@@ -250,7 +250,7 @@ class Works:
             self.lab[node].write("/root/saved.xml", saved)
 
     def rename_a_node(self) -> None:
-        self.follow("Renaming a node")
+        self.follow("Renaming a node by hand")
 
 
 @contextlib.contextmanager
