@@ -87,7 +87,7 @@ class Cluster:
     def create(self, layer: str) -> None:
         """Write the cluster's settings and keys on all nodes, and start nothing.
 
-        The files are copied, which is much cheaper than `ha cluster join`. test_nodes.py and the tutorial run that.
+        The files are copied, which is much cheaper than `ha cluster join`. test_nodes.py runs that.
         """
         self.init(layer)
         first, *others = self.nodes

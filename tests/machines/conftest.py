@@ -19,3 +19,8 @@ def needs_machines():
 def shared():
     with contextlib.closing(SharedClusters()) as clusters:
         yield clusters
+
+
+def pytest_collection_modifyitems(items):
+    """Begin with the longest tests, which would otherwise run alone at the end."""
+    items.sort(key=lambda item: not item.nodeid.startswith("tests/machines/test_node_changes.py"))

@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A node is added and deleted, a node's disk fills up, and the package is removed from a node."""
+"""Nodes join, a disk fills up, the package is removed, and a node is added and deleted by hand."""
 
 import re
 
 import pytest
 
 from tests.machines import services
-from tests.machines.cases import MAINLY_BUILT_IN
-from tests.machines.cluster import COROSYNC_CONF, INSTALL, booted, deliver_package, image_for
+from tests.machines.cases import LAYERS, MAINLY_BUILT_IN
+from tests.machines.cluster import COROSYNC_CONF, INSTALL, booted, deliver_package, image_for, running
 
 FOURTH_NODE = "    node {\n        name: n4\n        nodeid: 4\n        ring0_addr: 192.0.2.4\n    }\n"
 
@@ -98,10 +98,16 @@ def remove_reinstall_and_purge_the_package(cluster):
 
 
 @pytest.mark.parametrize("layer", MAINLY_BUILT_IN)
-def test_a_node_is_added_and_deleted_a_disk_fills_and_the_package_is_removed(layer):
-    with booted(image_for(layer), 4) as cluster:
-        cluster.nodes.remove("n4")
+def test_nodes_join_a_disk_fills_and_the_package_is_removed(layer):
+    with booted(image_for(layer)) as cluster:
         set_up_as_the_manual_does(cluster, layer)
-        add_and_delete_a_node(cluster, layer)
         fill_a_disk(cluster)
         remove_reinstall_and_purge_the_package(cluster)
+
+
+# The gate changes nodes in test_node_changes.py, and by hand in tests/real/membership.
+@pytest.mark.release
+@pytest.mark.parametrize("layer", LAYERS)
+def test_a_node_is_added_and_deleted_by_hand(layer):
+    with running(layer, spare=1) as cluster:
+        add_and_delete_a_node(cluster, layer)

@@ -1,0 +1,202 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""A cluster grows from one node to three and shrinks again, under a client, and without root's ssh login.
+
+The machine n4 comes to replace n3. The machine n5 is the quorum device.
+"""
+
+import contextlib
+import json
+import shutil
+from xml.etree import ElementTree
+
+import pytest
+
+from tests.documents import REPOSITORY, blocks
+from tests.lab.hosts import now, wait_until
+from tests.lab.machines import images
+from tests.lab.machines.machine import NET
+from tests.machines import page
+from tests.machines.cases import LAYERS
+from tests.machines.cluster import COROSYNC_CONF, LAYER_OPTIONS, SYSTEMCTL, TIMEOUT_S, TOKEN_ROUNDS, booted
+from tests.machines.logins import forbid_root_login
+
+READY = "The cluster is ready"
+NSSDB = "/etc/corosync/qdevice/net/nssdb"
+QNETD_NSSDB = "/etc/corosync/qnetd/nssdb"
+REJECTED = f"(bad packet|Packet rejected|Unable to decrypt).* {NET}.3\\b"
+NEW_ADDRESS = f"{NET}.44"
+
+
+class Story:
+    def __init__(self, cluster, client, layer):
+        self.cluster, self.client, self.layer = cluster, client, layer
+        self.machine_of = {"n1": "n1"}
+        self.disturbances = []
+
+    def run(self, command, node="n1"):
+        return self.cluster.run(self.machine_of[node], command, 3 * TIMEOUT_S)
+
+    def fails(self, command):
+        return self.run(f"! {command}")
+
+    def settle(self, without=()):
+        def online():
+            status = self.cluster["n1"].run("crm_mon --output-as xml", check=False).stdout or "<none/>"
+            nodes = [each.attrib for each in ElementTree.fromstring(status).iterfind("nodes/node")]
+            is_clean = all(each["unclean"] == each["pending"] == "false" for each in nodes)
+            return is_clean and {each["name"] for each in nodes if each["online"] == "true"}
+
+        wait_until(lambda: online() == self.machine_of.keys() - set(without), TIMEOUT_S, every=0.3, what="the nodes")
+        self.run("crm_resource --wait")
+
+    @contextlib.contextmanager
+    def moving(self):
+        """Allow one gap, and the stop of the page's server."""
+        self.cluster.witness.check_stops()
+        began, server = now(), self.client.await_page()
+        yield server
+        assert self.client.await_page() != server
+        self.disturbances.append((began, now()))
+        self.cluster.witness.check_stops(allowed_on=[server])
+
+    @contextlib.contextmanager
+    def restarting_device(self):
+        self.cluster.witness.check_stops()
+        yield
+        self.cluster.witness.check_stops(allowed_on=self.machine_of.values())
+
+    def serve_from(self, node):
+        if self.client.await_page() != self.machine_of[node]:
+            with self.moving():
+                self.run(f"ha resource move web {node} && ha resource clear web")
+
+    def add(self, node):
+        self.cluster.to_be_fenced.append(node)
+        output = self.run(f"ha cluster add-node {node}={self.cluster[node].address} --yes")
+        self.machine_of[node] = node
+        assert f"the fencing has rebooted {node}" in output and READY in output
+
+    def cut_power_of_server(self):
+        with self.moving() as server:
+            self.cluster.cut_power(server)
+        self.settle()
+
+    def point(self, node, address):
+        """Let the node's name lead to this address."""
+        hosts = f"sed '/\\b{node}$/d' /etc/hosts >/tmp/hosts && echo {address} {node} | cat - /tmp/hosts >/etc/hosts"
+        self.cluster.run_on_all(hosts, [name for name in self.machine_of.values() if self.cluster[name].is_on])
+
+
+def create_one_node(cluster, layer):
+    cluster.run("n1", f"ha cluster init lab --all {LAYER_OPTIONS[layer]} --node n1={cluster['n1'].address}")
+    if layer == "corosync":
+        rounds = f"sed -i '/^totem /a seqno_unchanged_const: {TOKEN_ROUNDS}' {COROSYNC_CONF}"
+        cluster.run("n1", f"{rounds} && corosync-cfgtool -R")
+    assert "n1 cannot be fenced" in cluster.run("n1", f"! ha cluster add-node n2={cluster['n2'].address} --yes")
+    cluster["n1"].write("/root/password", "secret", 0o600)
+    cluster["n1"].write("/root/cluster.yaml", page.CONFIGURATION.replace('"secret"', "{file: /root/password}"))
+    cluster.run("n1", "ha apply cluster.yaml")
+
+
+def add_tie_breaker(story):
+    story.run("install -d -o hacluster /lab/arbiter && touch /lab/arbiter/tie-breaker")
+    for node in story.machine_of:
+        story.run("echo tie_breaker lease /lab/arbiter >>/etc/ha.d/ha.cf && systemctl reload heartbeat", node)
+
+
+def add_quorum_device(story):
+    """Take the steps of docs/howto/corosync.md."""
+    cluster = story.cluster
+
+    def copy(source, path, target):
+        shutil.copy(cluster[source].path(path), cluster[target].path("/root"))
+
+    copy("n5", f"{QNETD_NSSDB}/qnetd-cacert.crt", "n1")
+    story.run("corosync-qdevice-net-certutil -i -c qnetd-cacert.crt && corosync-qdevice-net-certutil -r -n lab")
+    copy("n1", f"{NSSDB}/qdevice-net-node.crq", "n5")
+    cluster.run("n5", "corosync-qnetd-certutil -s -c qdevice-net-node.crq -n lab")
+    copy("n5", f"{QNETD_NSSDB}/cluster-lab.crt", "n1")
+    story.run("corosync-qdevice-net-certutil -M -c cluster-lab.crt")
+    shutil.copytree(cluster["n1"].path(NSSDB), cluster["n2"].path(NSSDB))
+    (section,) = (each.text for each in blocks(REPOSITORY / "docs/howto/corosync.md") if "model: net" in each.text)
+    for node in story.machine_of:
+        device = section.replace("192.0.2.20", cluster["n5"].address)
+        cluster[node].write(COROSYNC_CONF, cluster[node].read(COROSYNC_CONF).replace("two_node: 1", device))
+    story.run("corosync-cfgtool -R")
+    cluster.run_on_all(f"{SYSTEMCTL} enable --now corosync-qdevice", story.machine_of)
+    story.run("until corosync-quorumtool | grep -q 'Total votes: *3'; do sleep 0.2; done")
+
+
+def lose_and_replace_n3(story):
+    cluster, command = story.cluster, f"ha cluster replace-node n3={story.cluster['n4'].address} --yes"
+    story.serve_from("n3")
+    cluster.switch.boots_machines = False
+    with story.moving():
+        cluster.to_be_fenced.append("n3")
+        cluster["n3"].power_off()
+        story.settle(without=["n3"])
+    cluster.switch.boots_machines = True
+
+    boots = cluster["n3"].boots
+    cluster.witness.unfenceable.add("n3")
+    output = story.fails(command)  # The device still points at the former machine, and each node's attempt reboots it.
+    story.machine_of["n3"] = "n4"
+    assert "n3 is not ready, and stays in standby" in output and "this machine" in output
+    cluster.to_be_fenced += ["n3"] * (cluster["n3"].boots - boots)
+    cluster["n3"].await_boot(after=boots)
+    story.point("n3", cluster["n4"].address)
+    with story.restarting_device():
+        story.run("ha resource set power 'pcmk_host_map=n1:1;n2:2;n3:4'")
+    story.run(
+        f"until {{ cat /var/log/heartbeat/ha-log; journalctl -u corosync; }} | grep -E '{REJECTED}'; do sleep 1; done"
+    )
+    assert "n1" not in cluster.run("n3", "systemctl is-active heartbeat && { crm_node --partition || true; }")
+    cluster["n3"].power_off()
+
+    cluster.to_be_fenced.append("n4")
+    assert READY in story.run(command)
+
+
+def change_address_of_n3(story):
+    story.serve_from("n3")
+    story.run(f"sysctl -q net.ipv4.conf.eth0.promote_secondaries=1; ip address add {NEW_ADDRESS}/24 dev eth0", "n3")
+    with story.moving():
+        assert READY in story.run(f"ha cluster replace-node n3={NEW_ADDRESS} --yes")
+    story.run(f"ip address delete {story.cluster['n4'].address}/24 dev eth0", "n3")
+    story.point("n3", NEW_ADDRESS)
+    story.serve_from("n3")
+
+
+def remove(story, node):
+    with story.moving():
+        output = story.run(f"ha cluster remove-node {node} --yes")
+    machine = story.cluster[story.machine_of.pop(node)]
+    assert not machine.path("/etc/ha.d/ha.cf").exists() and not machine.processes("ha-*")
+    listed = json.loads(story.run("ha node list --output-as json"))
+    assert [each["name"] for each in listed["nodes"]] == list(story.machine_of) and listed["quorum"]
+    return output
+
+
+@pytest.mark.parametrize("layer", LAYERS)
+def test_a_cluster_grows_has_a_node_replaced_and_readdressed_and_shrinks(layer):
+    image = images.with_product(images.quorum_device() if layer == "corosync" else images.debian())
+    with booted(image, 5 if layer == "corosync" else 4) as cluster:
+        forbid_root_login(cluster.machines, without_setting=("n2", "n3", "n4"))
+        for name in ("n1", "n2", "n3", "n4"):
+            page.install(cluster[name])
+        create_one_node(cluster, layer)
+        with page.fetching(cluster) as client:
+            story = Story(cluster, client, layer)
+            story.add("n2")
+            story.cut_power_of_server()
+            (add_quorum_device if layer == "corosync" else add_tie_breaker)(story)
+            story.add("n3")
+            lose_and_replace_n3(story)
+            change_address_of_n3(story)
+            assert READY in remove(story, "n3")
+            story.serve_from("n1")
+            story.cut_power_of_server()
+            remove(story, "n2")
+        for began, ended in story.disturbances:
+            assert sum(began - page.FETCH_TIMEOUT_S <= gap.began <= ended for gap in client.gaps()) <= 2
+        assert all(any(began - 1 <= gap.began <= ended for began, ended in story.disturbances) for gap in client.gaps())
