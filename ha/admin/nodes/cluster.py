@@ -120,12 +120,20 @@ class LiveCluster:
         """Remove a node that is down from the node list and the CIB. On corosync, its reload comes first."""
         if cluster_layer.is_corosync(self._root):
             self._await_list(node, is_listed=False)
-        try:
-            nodes.purge(self._root, node, retried=(Exit.ERROR,))  # refused until all know that it is down
-        except ClientError as error:
-            if error.code != Exit.NO_SUCH_OBJECT:
-                raise
-        self._await_list(node, is_listed=False)
+
+        def remains() -> bool:
+            """The DC answers before its write is committed, and the new view may cost it that write."""
+            try:
+                nodes.purge(self._root, node, retried=(Exit.ERROR,))  # refused until all know that it is down
+            except ClientError as error:
+                if error.code != Exit.NO_SUCH_OBJECT:
+                    raise
+            self._await_list(node, is_listed=False)
+            self.await_online([self._root.node_name()])
+            return read_cluster(self._root).node(node) is not None
+
+        if wait_while(remains, self._timeout_s, poll_s=1):
+            raise ClientError(Exit.TIMEOUT, f"{node} is still in the CIB", f"run: ha node delete {node}")
 
     def _await_list(self, node: str, *, is_listed: bool) -> None:
         def is_outdated() -> bool:
