@@ -54,7 +54,11 @@ class Addition:
         is_online = situation.node in situation.facts.online
         if not is_same or not (self._role == "newcomer" or is_online):
             text = f"{situation.node} is a node already. Nothing was changed. "
-            raise ClientError(Exit.EXISTS, text, "For a new machine or new addresses, use: ha cluster replace-node")
+            raise ClientError(
+                Exit.EXISTS,
+                text,
+                f"For another machine or address, run: ha cluster replace-node {situation.node}=ADDRESS",
+            )
 
     def _check_growth(self) -> None:
         situation, facts, node = self._situation, self._situation.facts, self._situation.node

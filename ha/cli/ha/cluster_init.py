@@ -140,9 +140,12 @@ def _create_all(
     arguments: str, store_secrets: Callable[[], None], timeout_s: float, *, dry_run: bool,
 ) -> None:  # fmt: skip
     """Write `files` here, and finish the cluster. `arguments` tells an interrupted run of this command from others."""
-    shell, names = shell_of(root, own.name, "ha cluster init --all"), [each.name for each in members]
+    shell, names = shell_of(root, own.name, "init --all"), [each.name for each in members]
     record = Unfinished(root, "init", own.name)
-    with cluster_lock(shell, "ha cluster init", dry_run=dry_run) as lock, ClientError.wrapping(OSError, Exit.IO_ERROR):
+    with (
+        cluster_lock(shell, "ha cluster init NAME --node NODE --all", dry_run=dry_run) as lock,
+        ClientError.wrapping(OSError, Exit.IO_ERROR),
+    ):
         begun = record.load()
         has_begun = begun is not None and begun.arguments == arguments and root.ha_cf.exists()
         if begun is not None and not root.ha_cf.exists() and not dry_run:  # ha.cf is written last

@@ -69,7 +69,7 @@ def add_node(node: str, yes: bool, is_waived: bool, dry_run: bool, timeout: floa
     the node is not ready, run the same command again.
     """
     new = plan.read_node(node)
-    with _working(root, "ha cluster add-node", dry_run=dry_run) as (shell, lock):
+    with _working(root, "ha cluster add-node NODE", dry_run=dry_run) as (shell, lock):
         with terminal.progress(f"checking {new.name}"):
             work = Addition(shell, LiveCluster(root, timeout), new, timeout, tests_fencing=not is_waived)
             lock.require_free([new.name])
@@ -109,7 +109,7 @@ def replace_node(node: str, yes: bool, is_waived: bool, force: bool, dry_run: bo
     """
     wanted = plan.read_node(node) if "=" in node else plan.Node(node_key(node), ())
     name, given, cluster = wanted.name, wanted.addresses, LiveCluster(root, timeout)
-    with _working(root, "ha cluster replace-node", dry_run=dry_run) as (shell, lock):
+    with _working(root, "ha cluster replace-node NODE", dry_run=dry_run) as (shell, lock):
         with terminal.progress(f"checking {name}"):
             if not dry_run and Unfinished(root, "replace-node", name).load():
                 repair_keys(shell, cluster, name, terminal.line)
@@ -147,7 +147,7 @@ def remove_node(node: str, yes: bool, force: bool, dry_run: bool, timeout: float
     again.
     """
     name, folder, cluster = node_key(node), root.path(destroying.FOLDER), LiveCluster(root, timeout)
-    with _working(root, "ha cluster remove-node", dry_run=dry_run) as (shell, lock):
+    with _working(root, "ha cluster remove-node NODE", dry_run=dry_run) as (shell, lock):
         with terminal.progress(f"checking {name}"):
             if not dry_run and Unfinished(root, "remove-node", name).load():
                 repair_keys(shell, cluster, name, terminal.line)

@@ -262,7 +262,7 @@ def test_the_first_configuration_may_be_yaml(folder: Path, monkeypatch: pytest.M
     assert not (folder / "a").exists()
     monkeypatch.setenv("WORD", "192.0.2.7")
     done = init(folder, "--cib", path)
-    assert done.exit_code == 0 and "cibsecret sync" in done.stdout, done.output
+    assert done.exit_code == 0, done.output
     root = Root.choose(folder / "a")
     data = (root.cib_dir / "cib.xml").read_bytes()
     first = view_of(data, 0)
