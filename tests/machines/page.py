@@ -110,9 +110,10 @@ def install(machine: Machine) -> None:
 
 
 @contextlib.contextmanager
-def serving(layer: str, image: Image | None = None, count: int = 3) -> Iterator[Cluster]:
+def serving(layer: str, image: Image | None = None, count: int = 3, spare: int = 0) -> Iterator[Cluster]:
     """Yield a cluster with the fence device `power` and the group `web`, from /root/cluster.yaml on n1."""
-    with booted(image or image_for(layer), count) as cluster:
+    with booted(image or image_for(layer), count + spare) as cluster:
+        del cluster.nodes[count:]
         cluster.create(layer)
         for machine in cluster.machines:
             install(machine)

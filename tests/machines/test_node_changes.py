@@ -28,8 +28,8 @@ NEW_ADDRESS = f"{NET}.44"
 
 
 class Story:
-    def __init__(self, cluster, client, layer):
-        self.cluster, self.client, self.layer = cluster, client, layer
+    def __init__(self, cluster, client):
+        self.cluster, self.client = cluster, client
         self.machine_of = {"n1": "n1"}
         self.disturbances = []
 
@@ -186,7 +186,7 @@ def test_a_cluster_grows_has_a_node_replaced_and_readdressed_and_shrinks(layer):
             page.install(cluster[name])
         create_one_node(cluster, layer)
         with page.fetching(cluster) as client:
-            story = Story(cluster, client, layer)
+            story = Story(cluster, client)
             story.add("n2")
             story.cut_power_of_server()
             (add_quorum_device if layer == "corosync" else add_tie_breaker)(story)
@@ -200,3 +200,34 @@ def test_a_cluster_grows_has_a_node_replaced_and_readdressed_and_shrinks(layer):
         for began, ended in story.disturbances:
             assert sum(began - page.FETCH_TIMEOUT_S <= gap.began <= ended for gap in client.gaps()) <= 2
         assert all(any(began - 1 <= gap.began <= ended for began, ended in story.disturbances) for gap in client.gaps())
+
+
+# The gate's story has an arbiter from its third node on, and tests/unit/nodes interrupts the commands.
+@pytest.mark.release
+@pytest.mark.parametrize("layer", LAYERS)
+def test_three_nodes_become_a_pair_without_an_arbiter_whose_lost_node_is_replaced_in_several_runs(layer):
+    with page.serving(layer, spare=1) as cluster, page.fetching(cluster) as client:
+        story = Story(cluster, client)
+        story.machine_of = {name: name for name in cluster.nodes}
+        story.serve_from("n3")
+        assert READY in remove(story, "n3")
+        story.serve_from("n2")
+        cluster.switch.boots_machines = False
+        with story.moving():
+            cluster.to_be_fenced.append("n2")
+            cluster["n2"].power_off()
+            story.settle(without=["n2"])
+        cluster.switch.boots_machines = True
+
+        story.point("n2", cluster["n4"].address)
+        with story.restarting_device():
+            story.run("ha resource set power 'pcmk_host_map=n1:1;n2:4'")
+        command = f"ha cluster replace-node n2={cluster['n4'].address} --yes"
+        for line in ("have new keys", "expect n2", "are installed"):
+            story.run(
+                f"rm -f out; {command} >out & until grep -q '{line}' out; do sleep 0.1; done; sleep 0.5; kill -9 $!"
+            )
+        cluster.to_be_fenced.append("n4")
+        assert READY in story.run(command)
+        story.machine_of["n2"] = "n4"
+        story.cut_power_of_server()
