@@ -11,6 +11,7 @@ from ha.admin.kit.progress import Report
 from ha.admin.kit.shell import Shell
 from ha.admin.nodes.admission import Admission
 from ha.admin.nodes.cluster import LiveCluster
+from ha.admin.nodes.lockout import lock_out
 from ha.admin.nodes.requests import peers_of
 from ha.admin.nodes.situation import find_machine, find_situation, occupied
 from ha.admin.nodes.spreading import Spreading
@@ -37,6 +38,9 @@ class Addition:
         self._admission = Admission(shell, cluster, situation, timeout_s, tests_fencing=tests_fencing)
         self.is_done = self._role == "node" and self._record.load() is None
         self.fences = self._admission.fences and self._role != "node"
+        self._shell = shell
+        self._locks_out = node in facts.deleted and not situation.has_keys(self._machine)
+        """A former machine of this name may still have the keys, as after `ha membership go-on-without`."""
         if node in facts.votes:
             self._require_own_work()
         else:
@@ -54,11 +58,8 @@ class Addition:
         is_online = situation.node in situation.facts.online
         if not is_same or not (self._role == "newcomer" or is_online):
             text = f"{situation.node} is a node already. Nothing was changed. "
-            raise ClientError(
-                Exit.EXISTS,
-                text,
-                f"For another machine or address, run: ha cluster replace-node {situation.node}=ADDRESS",
-            )
+            remedy = f"For another machine or address, run: ha cluster replace-node {situation.node}=ADDRESS"
+            raise ClientError(Exit.EXISTS, text, remedy)
 
     def _check_growth(self) -> None:
         situation, facts, node = self._situation, self._situation.facts, self._situation.node
@@ -73,6 +74,9 @@ class Addition:
             pair = [situation.own, node]
             remedy = "One of two nodes goes on only after it has fenced the other, so first see: ha fencing add --help"
             refuse(Exit.UNSAFE, self._cluster.fencing_obstacles(pair, pair), remedy)
+
+    def risks(self) -> list[str]:
+        return list(self._situation.risks_of_return()) if self._locks_out else []
 
     def run(self, report: Report) -> Result:
         """Return what has moved when the standby ended."""
@@ -89,6 +93,9 @@ class Addition:
 
     def _bring_in(self, report: Report) -> None:
         node, facts = self._situation.node, self._situation.facts
+        if self._locks_out and not self._situation.why_no_rotation:
+            lock_out(self._shell, self._situation, report)
+            self._copy = self._spreading.copy_for(self._addresses)
         if node not in facts.online:
             if self._machine.is_running:
                 self._admission.halt()

@@ -10,6 +10,7 @@ from lxml import etree
 from msgspec import Struct
 
 from ha.admin import lifecycle
+from ha.admin.backup import stored_state
 from ha.admin.kit.progress import wait_while
 from ha.admin.roll.cluster import LiveCluster as RollCluster
 from ha.admin.rotation.steps import why_no_rotation
@@ -45,6 +46,8 @@ class Facts(Struct, frozen=True, kw_only=True):
     """The nodes that are known to run nothing: they are fenced, have shut down, or have never joined."""
     in_cib: frozenset[str]
     """The cluster nodes and remote nodes that the CIB has."""
+    deleted: frozenset[str] = frozenset()
+    """The names that the built-in layer has deleted from its list."""
     has_quorum: bool
     has_fencing: bool
     device_obstacles: tuple[str, ...] = ()
@@ -66,10 +69,12 @@ class LiveCluster:
         view, votes = nodes.current_view(self._root), {each.name: each.votes for each in listed.nodes}
         online = frozenset(each.name for each in listed.nodes if each.member)
         has_device = cluster_layer.node_settings(self._root).quorum_device_wait_ms is not None
+        agreed = stored_state.membership(self._root).nodes
         ignoring = "no-quorum-policy=ignore" if cluster.no_quorum_policy == "ignore" else ""
         return Facts(
             votes=votes, online=online, down=frozenset(x for x in votes.keys() - online if _is_down(cluster, x)),
             in_cib=frozenset(node_key(each.name) for each in cluster.nodes), has_quorum=listed.quorum,
+            deleted=frozenset(agreed.deleted if agreed else ()),
             has_fencing=cluster.fencing_enabled, has_quorum_device=has_device,
             device_obstacles=tuple(self._device_obstacles(online)) if has_device else (),
             was_forced=view is not None and view.id.instance >= ERA, why_no_rotation=why_no_rotation(self._root),

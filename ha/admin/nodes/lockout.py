@@ -13,9 +13,10 @@ from ha.client.errors import ClientError
 REJOIN_S = 60
 
 
-def lock_out(shell: Shell, situation: Situation) -> None:
+def lock_out(shell: Shell, situation: Situation, report: Report) -> None:
     """Give the other nodes new keys. The node must be down."""
     rotate(shell, list(situation.others), lambda _: None, without=[situation.node])
+    report(f"the other nodes have new keys, so the former machine of {situation.node} cannot join")
 
 
 def repair_keys(shell: Shell, cluster: LiveCluster, node: str, report: Report) -> None:

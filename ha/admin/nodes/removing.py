@@ -88,8 +88,7 @@ class Removal:
             report(f"the cluster is removed from the machine {node}")
         if not situation.why_no_rotation:
             self._spreading.equalise(None)
-            lock_out(self._shell, situation)
-            report("the other nodes have new keys")
+            lock_out(self._shell, situation, report)
         if situation.is_corosync:
             self._spreading.remove()
         self._cluster.delete(node)

@@ -124,8 +124,7 @@ class Replacement:
         if self._rotates:
             if self._spreads:
                 self._spreading.equalise(())
-            lock_out(self._shell, self._situation)
-            report(f"the other nodes have new keys, so the former machine of {node} cannot join")
+            lock_out(self._shell, self._situation, report)
 
     def _bring_in(self, report: Report) -> None:
         if self._spreads:

@@ -74,6 +74,7 @@ def add_node(node: str, yes: bool, is_waived: bool, dry_run: bool, timeout: floa
             work = Addition(shell, LiveCluster(root, timeout), new, timeout, tests_fencing=not is_waived)
             lock.require_free([new.name])
         json_answer.add_fields(node=new.name, fence_test=work.fences)
+        terminal.warn(*work.risks())
         if work.is_done:
             terminal.line(f"{new.name} is a node of the cluster already: nothing was changed")
         elif dry_run:

@@ -158,6 +158,19 @@ def test_a_machine_is_reached_by_its_address_if_its_name_leads_to_the_former_one
     assert world["n4"].root.node_name(anew=True) == "n3" and world["n4"] in world.ring_of(world["n1"])
 
 
+def test_the_former_machine_cannot_join_under_a_name_that_was_deleted_and_is_added_again(machines):
+    world = machines(3).create()
+    world.changed_facts["why_no_rotation"] = "the keys stay"
+    world.cut_power("n3")
+    world.removal("n3").run(print)
+    world.new_machine("n3")
+    world.changed_facts["deleted"] = frozenset({"n3"})
+    assert "keeps valid keys" in world.addition("n3=192.0.2.3").risks()[0]
+    del world.changed_facts["why_no_rotation"]
+    world.addition("n3=192.0.2.3").run(print)
+    world.assert_whole(["n1", "n2", "n3"])
+
+
 def test_a_node_that_was_in_standby_stays_so_at_its_new_address(machines):
     world = machines(2).create()
     world["n2"].addresses.append("192.0.2.22")
