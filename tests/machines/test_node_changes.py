@@ -81,6 +81,12 @@ class Story:
             self.cluster.cut_power(server)
         self.settle()
 
+    def check_gaps(self):
+        """Assert that the page was away only once for each move or failover. A busy machine may lose one request."""
+        gaps = [gap.ended for gap in self.client.gaps() if gap.ended > gap.began]
+        counts = [sum(began <= at <= ended for at in gaps) for began, ended in self.disturbances]
+        assert max(counts) == 1 and sum(counts) == len(gaps)
+
     def point(self, node, address):
         """Let the node's name lead to this address."""
         hosts = f"sed '/\\b{node}$/d' /etc/hosts >/tmp/hosts && echo {address} {node} | cat - /tmp/hosts >/etc/hosts"
@@ -197,9 +203,7 @@ def test_a_cluster_grows_has_a_node_replaced_and_readdressed_and_shrinks(layer):
             story.serve_from("n1")
             story.cut_power_of_server()
             remove(story, "n2")
-        for began, ended in story.disturbances:
-            assert sum(began - page.FETCH_TIMEOUT_S <= gap.began <= ended for gap in client.gaps()) <= 2
-        assert all(any(began - 1 <= gap.began <= ended for began, ended in story.disturbances) for gap in client.gaps())
+        story.check_gaps()
 
 
 # The gate's story has an arbiter from its third node on, and tests/unit/nodes interrupts the commands.
@@ -231,3 +235,4 @@ def test_three_nodes_become_a_pair_without_an_arbiter_whose_lost_node_is_replace
         assert READY in story.run(command)
         story.machine_of["n2"] = "n4"
         story.cut_power_of_server()
+        story.check_gaps()
