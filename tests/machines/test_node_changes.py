@@ -36,9 +36,6 @@ class Story:
     def run(self, command, node="n1"):
         return self.cluster.run(self.machine_of[node], command, 3 * TIMEOUT_S)
 
-    def fails(self, command):
-        return self.run(f"! {command}")
-
     def settle(self, without=()):
         def online():
             status = self.cluster["n1"].run("crm_mon --output-as xml", check=False).stdout or "<none/>"
@@ -59,22 +56,34 @@ class Story:
         self.disturbances.append((began, now()))
         self.cluster.witness.check_stops(allowed_on=[server])
 
-    @contextlib.contextmanager
-    def restarting_device(self):
-        self.cluster.witness.check_stops()
-        yield
-        self.cluster.witness.check_stops(allowed_on=self.machine_of.values())
-
     def serve_from(self, node):
         if self.client.await_page() != self.machine_of[node]:
             with self.moving():
                 self.run(f"ha resource move web {node} && ha resource clear web")
 
-    def add(self, node):
-        self.cluster.to_be_fenced.append(node)
-        output = self.run(f"ha cluster add-node {node}={self.cluster[node].address} --yes")
+    def add(self, node, *, is_fenced=True):
+        self.cluster.to_be_fenced += [node] * is_fenced
+        option = "--yes" if is_fenced else "--no-fence-test"
+        output = self.run(f"ha cluster add-node {node}={self.cluster[node].address} {option}")
         self.machine_of[node] = node
-        assert f"the fencing has rebooted {node}" in output and READY in output
+        assert (f"the fencing has rebooted {node}" in output) == is_fenced and READY in output
+
+    def lose(self, node):
+        """Cut the power of a node that serves the page. Its machine stays off."""
+        self.serve_from(node)
+        self.cluster.switch.boots_machines = False
+        with self.moving():
+            self.cluster.to_be_fenced.append(node)
+            self.cluster[node].power_off()
+            self.settle(without=[node])
+        self.cluster.switch.boots_machines = True
+
+    def point_device(self, node):
+        """Make the fence device switch the machine n4 for this node."""
+        outlets = {name: name[1] for name in self.machine_of} | {node: "4"}
+        self.cluster.witness.check_stops()
+        self.run(f"ha resource set power 'pcmk_host_map={';'.join(map(':'.join, outlets.items()))}'")
+        self.cluster.witness.check_stops(allowed_on=self.machine_of.values())
 
     def cut_power_of_server(self):
         with self.moving() as server:
@@ -98,7 +107,6 @@ def create_one_node(cluster, layer):
     if layer == "corosync":
         rounds = f"sed -i '/^totem /a seqno_unchanged_const: {TOKEN_ROUNDS}' {COROSYNC_CONF}"
         cluster.run("n1", f"{rounds} && corosync-cfgtool -R")
-    assert "n1 cannot be fenced" in cluster.run("n1", f"! ha cluster add-node n2={cluster['n2'].address} --yes")
     cluster["n1"].write("/root/password", "secret", 0o600)
     cluster["n1"].write("/root/cluster.yaml", page.CONFIGURATION.replace('"secret"', "{file: /root/password}"))
     cluster.run("n1", "ha apply cluster.yaml")
@@ -133,34 +141,29 @@ def add_quorum_device(story):
     story.run("until corosync-quorumtool | grep -q 'Total votes: *3'; do sleep 0.2; done")
 
 
-def lose_and_replace_n3(story):
-    cluster, command = story.cluster, f"ha cluster replace-node n3={story.cluster['n4'].address} --yes"
-    story.serve_from("n3")
-    cluster.switch.boots_machines = False
-    with story.moving():
-        cluster.to_be_fenced.append("n3")
-        cluster["n3"].power_off()
-        story.settle(without=["n3"])
-    cluster.switch.boots_machines = True
-
-    boots = cluster["n3"].boots
-    cluster.witness.unfenceable.add("n3")
-    output = story.fails(command)  # The device still points at the former machine, and each node's attempt reboots it.
+def replace_n3(story):
+    story.point_device("n3")
+    story.cluster.to_be_fenced.append("n4")
+    output = story.run(f"ha cluster replace-node n3={story.cluster['n4'].address} --yes")
+    assert "the fencing has rebooted n3" in output and READY in output
     story.machine_of["n3"] = "n4"
+    story.point("n3", story.cluster["n4"].address)
+
+
+def let_the_device_boot_the_former_n3(story):
+    """Replace n3 while the fence device points at its former machine. Each node's attempt to fence reboots that."""
+    cluster, boots = story.cluster, story.cluster["n3"].boots
+    cluster.witness.unfenceable.add("n3")
+    output = story.run(f"! ha cluster replace-node n3={cluster['n4'].address} --yes")
     assert "n3 is not ready, and stays in standby" in output and "this machine" in output
+    story.machine_of["n3"] = "n4"
     cluster.to_be_fenced += ["n3"] * (cluster["n3"].boots - boots)
     cluster["n3"].await_boot(after=boots)
-    story.point("n3", cluster["n4"].address)
-    with story.restarting_device():
-        story.run("ha resource set power 'pcmk_host_map=n1:1;n2:2;n3:4'")
-    story.run(
-        f"until {{ cat /var/log/heartbeat/ha-log; journalctl -u corosync; }} | grep -E '{REJECTED}'; do sleep 1; done"
-    )
+    logs = "{ cat /var/log/heartbeat/ha-log; journalctl -u corosync; }"
+    story.run(f"until {logs} | grep -E '{REJECTED}'; do sleep 1; done")
     assert "n1" not in cluster.run("n3", "systemctl is-active heartbeat && { crm_node --partition || true; }")
     cluster["n3"].power_off()
-
-    cluster.to_be_fenced.append("n4")
-    assert READY in story.run(command)
+    story.point("n3", cluster["n4"].address)
 
 
 def change_address_of_n3(story):
@@ -183,8 +186,12 @@ def remove(story, node):
     return output
 
 
+# The release check adds faults and steps that tests/unit/nodes covers in the gate.
+@pytest.mark.parametrize(
+    "is_extended", [pytest.param(False, id="plain"), pytest.param(True, id="extended", marks=pytest.mark.release)]
+)
 @pytest.mark.parametrize("layer", LAYERS)
-def test_a_cluster_grows_has_a_node_replaced_and_readdressed_and_shrinks(layer):
+def test_a_cluster_grows_has_a_node_replaced_and_readdressed_and_shrinks(layer, is_extended):
     image = images.with_product(images.quorum_device() if layer == "corosync" else images.debian())
     with booted(image, 5 if layer == "corosync" else 4) as cluster:
         forbid_root_login(cluster.machines, without_setting=("n2", "n3", "n4"))
@@ -194,15 +201,20 @@ def test_a_cluster_grows_has_a_node_replaced_and_readdressed_and_shrinks(layer):
         with page.fetching(cluster) as client:
             story = Story(cluster, client)
             story.add("n2")
-            story.cut_power_of_server()
+            if is_extended:
+                story.cut_power_of_server()
             (add_quorum_device if layer == "corosync" else add_tie_breaker)(story)
-            story.add("n3")
-            lose_and_replace_n3(story)
+            story.add("n3", is_fenced=is_extended)
+            story.lose("n3")
+            if is_extended:
+                let_the_device_boot_the_former_n3(story)
+            replace_n3(story)
             change_address_of_n3(story)
             assert READY in remove(story, "n3")
-            story.serve_from("n1")
             story.cut_power_of_server()
-            remove(story, "n2")
+            if is_extended:
+                story.serve_from("n2")
+                remove(story, "n2")
         story.check_gaps()
 
 
@@ -215,17 +227,9 @@ def test_three_nodes_become_a_pair_without_an_arbiter_whose_lost_node_is_replace
         story.machine_of = {name: name for name in cluster.nodes}
         story.serve_from("n3")
         assert READY in remove(story, "n3")
-        story.serve_from("n2")
-        cluster.switch.boots_machines = False
-        with story.moving():
-            cluster.to_be_fenced.append("n2")
-            cluster["n2"].power_off()
-            story.settle(without=["n2"])
-        cluster.switch.boots_machines = True
-
+        story.lose("n2")
         story.point("n2", cluster["n4"].address)
-        with story.restarting_device():
-            story.run("ha resource set power 'pcmk_host_map=n1:1;n2:4'")
+        story.point_device("n2")
         command = f"ha cluster replace-node n2={cluster['n4'].address} --yes"
         for line in ("have new keys", "expect n2", "are installed"):
             story.run(
