@@ -141,13 +141,14 @@ def add_quorum_device(story):
     story.run("until corosync-quorumtool | grep -q 'Total votes: *3'; do sleep 0.2; done")
 
 
-def replace_n3(story):
-    story.point_device("n3")
+def replace(story, node):
+    """Put the machine n4 in the place of this lost node."""
+    story.point_device(node)
     story.cluster.to_be_fenced.append("n4")
-    output = story.run(f"ha cluster replace-node n3={story.cluster['n4'].address} --yes")
-    assert "the fencing has rebooted n3" in output and READY in output
-    story.machine_of["n3"] = "n4"
-    story.point("n3", story.cluster["n4"].address)
+    output = story.run(f"ha cluster replace-node {node}={story.cluster['n4'].address} --yes")
+    assert f"the fencing has rebooted {node}" in output and READY in output
+    story.machine_of[node] = "n4"
+    story.point(node, story.cluster["n4"].address)
 
 
 def let_the_device_boot_the_former_n3(story):
@@ -186,12 +187,8 @@ def remove(story, node):
     return output
 
 
-# The release check adds faults and steps that tests/unit/nodes covers in the gate.
-@pytest.mark.parametrize(
-    "is_extended", [pytest.param(False, id="plain"), pytest.param(True, id="extended", marks=pytest.mark.release)]
-)
-@pytest.mark.parametrize("layer", LAYERS)
-def test_a_cluster_grows_has_a_node_replaced_and_readdressed_and_shrinks(layer, is_extended):
+@contextlib.contextmanager
+def story_from_one_node(layer):
     image = images.with_product(images.quorum_device() if layer == "corosync" else images.debian())
     with booted(image, 5 if layer == "corosync" else 4) as cluster:
         forbid_root_login(cluster.machines, without_setting=("n2", "n3", "n4"))
@@ -200,25 +197,47 @@ def test_a_cluster_grows_has_a_node_replaced_and_readdressed_and_shrinks(layer, 
         create_one_node(cluster, layer)
         with page.fetching(cluster) as client:
             story = Story(cluster, client)
-            story.add("n2")
-            if is_extended:
-                story.cut_power_of_server()
-            (add_quorum_device if layer == "corosync" else add_tie_breaker)(story)
-            story.add("n3", is_fenced=is_extended)
-            story.lose("n3")
-            if is_extended:
-                let_the_device_boot_the_former_n3(story)
-            replace_n3(story)
-            change_address_of_n3(story)
-            assert READY in remove(story, "n3")
-            story.cut_power_of_server()
-            if is_extended:
-                story.serve_from("n2")
-                remove(story, "n2")
+            yield story
         story.check_gaps()
 
 
-# The gate's story has an arbiter from its third node on, and tests/unit/nodes interrupts the commands.
+# The release check adds the faults and steps that the next test and tests/unit/nodes cover in the gate.
+@pytest.mark.parametrize(
+    ("layer", "is_extended"),
+    [
+        pytest.param("corosync", False, id="corosync-plain"),
+        *(pytest.param(layer, True, id=f"{layer}-extended", marks=pytest.mark.release) for layer in LAYERS),
+    ],
+)
+def test_a_cluster_grows_has_a_node_replaced_and_readdressed_and_shrinks(layer, is_extended):
+    with story_from_one_node(layer) as story:
+        story.add("n2")
+        if is_extended:
+            story.cut_power_of_server()
+        (add_quorum_device if layer == "corosync" else add_tie_breaker)(story)
+        story.add("n3", is_fenced=is_extended)
+        story.lose("n3")
+        if is_extended:
+            let_the_device_boot_the_former_n3(story)
+        replace(story, "n3")
+        change_address_of_n3(story)
+        assert READY in remove(story, "n3")
+        story.cut_power_of_server()
+        if is_extended:
+            story.serve_from("n2")
+            remove(story, "n2")
+
+
+def test_one_node_on_the_built_in_layer_gets_a_partner_that_is_lost_replaced_and_removed():
+    with story_from_one_node("heartbeat") as story:
+        story.add("n2", is_fenced=False)
+        story.lose("n2")
+        replace(story, "n2")
+        story.serve_from("n2")
+        remove(story, "n2")
+
+
+# In the gate, the previous test replaces a node of such a pair, and tests/unit/nodes interrupts the commands.
 @pytest.mark.release
 @pytest.mark.parametrize("layer", LAYERS)
 def test_three_nodes_become_a_pair_without_an_arbiter_whose_lost_node_is_replaced_in_several_runs(layer):
