@@ -80,6 +80,7 @@ class Cluster:
     def write(self, name, path, data):
         file = self.roots[name].path(path)
         file.parent.mkdir(parents=True, exist_ok=True)
+        file.unlink(missing_ok=True)  # a rotation leaves the key file read-only
         file.write_text(data)
         file.chmod(0o600)
 
