@@ -74,4 +74,4 @@ and ha.cli.server imports toolsd's daemon.
         > crypto | network_interfaces > errors
 """
 
-__version__ = "0.4.0"
+__version__ = "0.5.0"
