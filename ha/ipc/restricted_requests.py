@@ -96,4 +96,5 @@ def _without_agent_output(status: FencingStatus) -> FencingStatus:
         replace(each, what=f"a fence device has a problem: {_HIDDEN}", remedy=_ASK_ROOT) if each.device else each
         for each in status.findings
     ]
-    return replace(status, drills=drills, findings=findings)
+    unchecked = dict.fromkeys(status.sbd_unchecked_slots, _HIDDEN)
+    return replace(status, drills=drills, findings=findings, sbd_unchecked_slots=unchecked)

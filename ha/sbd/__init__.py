@@ -4,5 +4,5 @@
 model     the state of the daemon
 settings  sbd's configuration file, and who owns the watchdog
 watchers  which disks and which watchdog a running sbd uses
-header    the timeouts that are stored on a disk
+header    the timeouts and the slots' names that are stored on a disk
 """

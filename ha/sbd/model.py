@@ -15,6 +15,8 @@ on disks or cluster  also without them, while its watchers of corosync and Pacem
 ceased               no more: the inquisitor is stopped, or was killed and has left its watchers behind
 unknown              sbd does not run, or has not armed the watchdog yet
 """
+WatchedSlot: TypeAlias = tuple[str, int]
+"""The real path of a disk, and the number of the slot that a watcher reads there."""
 
 
 class Daemon(Struct, frozen=True):
@@ -28,6 +30,8 @@ class Daemon(Struct, frozen=True):
     """The number of active watchers, also of other disks."""
     feeding: Feeding = "unknown"
     follows_pacemaker: bool = False
+    slots: frozenset[WatchedSlot] = frozenset()
+    """The slots of all active watchers."""
 
 
 class Usage(Struct, frozen=True):

@@ -16,12 +16,12 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from ha.sbd.model import Daemon, Usage
+from ha.sbd.model import Daemon, Usage, WatchedSlot
 from ha.sbd.settings import DEFAULT_WATCHDOG
 
 PROC = Path("/proc")
 _INQUISITOR = "sbd: inquisitor"
-_WATCHER = re.compile(r"sbd: watcher: (.+?) - slot: \d")
+_WATCHER = re.compile(r"sbd: watcher: (.+?) - slot: ([0-9]+)")
 _PACEMAKER_WATCHER = "sbd: watcher: Pacemaker"
 _COROSYNC_WATCHER = "sbd: watcher: Cluster"
 _START_TIME_FIELD = 19
@@ -56,6 +56,7 @@ def find_daemon(disks: Iterable[str], proc: Path = PROC) -> Daemon:
         watchers=len(paths),
         feeding="unknown" if is_starting else "on disks or cluster" if follows_cluster else "on disks",
         follows_pacemaker=any(each.title.startswith(_PACEMAKER_WATCHER) for each in children),
+        slots=_watched_slots(children),
     )
 
 
@@ -89,8 +90,12 @@ def _processes(proc: Path) -> tuple[int, dict[int, _Process]]:
 
 def _active_watchers(processes: Iterable[_Process]) -> set[str]:
     """Return the real paths of the disks that these processes watch."""
+    return {disk for disk, _ in _watched_slots(processes)}
+
+
+def _watched_slots(processes: Iterable[_Process]) -> frozenset[WatchedSlot]:
     matches = (_WATCHER.match(each.title) for each in processes if not each.is_stopped)
-    return {os.path.realpath(match[1]) for match in matches if match}
+    return frozenset((os.path.realpath(match[1]), int(match[2])) for match in matches if match)
 
 
 def _sbd_process(folder: Path) -> _Process | None:

@@ -321,9 +321,9 @@ class SbdReport(msgspec.Struct, frozen=True):
     unwatched: tuple[str, ...] = ()
     """The other fence devices that use sbd."""
     blocks_starts: bool = False
-    """Fencing is enabled, and one of `unwatched` is meant to fence the node."""
+    """Fencing is enabled, and a device whose disks sbd does not watch is meant to fence the node."""
     lost: tuple[str, ...] = ()
-    """Those of `watched` whose disks sbd has lost."""
+    """Those of `watched` and `misaddressed` whose disks sbd has lost."""
     boot: str = ""
     """A text that changes when the node reboots."""
     lease_wait_ms: int = 0
@@ -332,6 +332,15 @@ class SbdReport(msgspec.Struct, frozen=True):
     """Why sbd gets no lease at present, although it follows Pacemaker."""
     waits: dict[str, int] | None = None
     """The `lease_wait_ms` of other nodes that this node has stored. None from release 0.3.0 or earlier."""
+    slot: str = ""
+    """The name of the slot that sbd reads. It is "" if that is not known, and from release 0.4.0 or earlier."""
+    slot_failure: str = ""
+    """Why the node could not read that name."""
+    misaddressed: tuple[str, ...] = ()
+    """Devices whose disks sbd watches, but that write to another slot for this node.
+
+    They are in `unwatched`, so that releases which ignore `slot` do not rely on them either.
+    """
 
 
 class SbdStatus(Message, frozen=True, kw_only=True):
@@ -458,6 +467,15 @@ class Finding(msgspec.Struct, frozen=True):
     device: str = ""
     sbd: SbdState | None = None
     """For a finding about the sbd daemon of `node`: its state. One that is "running" has lost its disks."""
+    wrong_slot: bool = False
+    """The device's message for `node` would miss the slot that its sbd reads, or would reset another node."""
+
+
+class SbdSlot(msgspec.Struct, frozen=True):
+    """The slot that a node's sbd reads, by the node's last report."""
+
+    name: str
+    is_member: bool
 
 
 class NodeFencing(msgspec.Struct, frozen=True):
@@ -500,6 +518,10 @@ class FencingStatus(Message, frozen=True, kw_only=True):
 
     The reason is "" until the devices have been asked.
     """
+    sbd_slots: dict[str, SbdSlot] = {}
+    """For each node that has reported it: the slot that its sbd reads."""
+    sbd_unchecked_slots: dict[str, str] = {}
+    """For each member whose fencing through sbd counts although its slot is not known: why it is not."""
 
 
 def shown_device(device: str) -> str:

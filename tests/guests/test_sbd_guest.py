@@ -6,6 +6,7 @@ Both nodes are QEMU guests, the only place where sbd may run.
 
 from __future__ import annotations
 
+import json
 import re
 from pathlib import Path
 
@@ -44,9 +45,12 @@ def test_sbd_resets_a_frozen_node_before_its_service_starts_elsewhere(tmp_path: 
         await_history("n1 start")
         assert "no sbd daemon on n2" in guests.run("n1", "ha fencing status; true")
 
+        guests.run("n2", "echo n2 >/etc/ha.d/nodeinfo && hostname n2.example.org")  # -n keeps sbd on the slot n2
         guests.run("n2", "systemctl daemon-reload && systemctl restart heartbeat")
         await_history("n1 start", "n1 stop", "n2 start")
         assert is_shown_by(shown, guests.run("n1", drill))
+        slots = json.loads(guests.run("n1", "ha fencing status --output-as json"))["sbd_slots"]
+        assert {node: slot["name"] for node, slot in slots.items()} == {"n1": "n1", "n2": "n2"}
 
         guests.start("n2", "systemctl freeze heartbeat")
         await_history("n1 start", "n1 stop", "n2 start", "n1 start")

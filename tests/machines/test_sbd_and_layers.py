@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A node loses its sbd disk, and a cluster moves from corosync to the built-in layer.
+"""sbd reads another slot or loses its disk, and a cluster moves from corosync to the built-in layer.
 
 No machine may reach a watchdog or a shared disk, so scripts stand in for sbd and fence_sbd.
 """
@@ -12,14 +12,17 @@ from tests.machines.cluster import TIMEOUT_S, running
 from tests.machines.services import DEVICE
 
 ALPHA = "n1"
+SWAPPED = "n1:1;n2:3;n3:2"
+WRONG_SLOT = "would reset n3, whose sbd reads that slot, but sbd on n2 reads the slot 2"
 SBD = """#!/bin/bash
 # `watch` has the names and titles of sbd's processes. Its inquisitor outlives the watcher, as the real one does.
 case $* in
 "-d /dev/shared dump") echo "Timeout (msgwait)  : 120" ;;
+"-d /dev/shared list") printf '%s\\t%s\\tclear\\t\\n' 1 1 2 2 3 3 ;;  # the slots are named as the outlets
 watch)
     mkdir -p /run/inquisitor /run/watcher && cp /bin/bash /run/inquisitor/sbd && cp /bin/sleep /run/watcher/sbd
     exec -a "sbd: inquisitor" /run/inquisitor/sbd -c '
-        (exec -a "sbd: watcher: /dev/shared - slot: 0" /run/watcher/sbd infinity) &
+        (exec -a "sbd: watcher: /dev/shared - slot: ${HOSTNAME#n}" /run/watcher/sbd infinity) &
         echo $! >/run/watcher/pid; sleep infinity; :' ;;
 *) exit 1 ;;
 esac
@@ -44,7 +47,7 @@ def replace_power_switch_by_sbd(cluster):
         machine.write("/etc/systemd/system/sbd.service", "[Service]\nExecStart=/usr/sbin/sbd watch\n")
     cluster.run_on_all("systemctl daemon-reload && systemctl start sbd")
     with cluster.disturbing(*cluster.nodes):
-        cluster.run(ALPHA, f"ha fencing add disk fence_sbd pcmk_host_map='{DEVICE['pcmk_host_map']}'")
+        cluster.run(ALPHA, f"ha fencing add disk fence_sbd pcmk_host_map='{SWAPPED}'")
         cluster.run(ALPHA, "ha fencing delete power")
 
 
@@ -52,7 +55,12 @@ def test_a_node_that_loses_its_sbd_disk_is_fenced_and_its_services_move():
     with running("heartbeat") as cluster:
         replace_power_switch_by_sbd(cluster)
         for command in ("ha config check", "ha fencing drill"):
-            assert "set stonith-timeout to 144" in " ".join(cluster.run(ALPHA, f"! {command}").split())
+            output = " ".join(cluster.run(ALPHA, f"! {command}").split())
+            assert "set stonith-timeout to 144" in output and WRONG_SLOT in output
+        assert WRONG_SLOT in " ".join(cluster.run(ALPHA, "! ha fencing fence n2 2>&1").split())
+        cluster.run(ALPHA, "stonith_admin --history n2 --cleanup")
+        with cluster.disturbing():
+            cluster.run(ALPHA, f"crm_resource -r disk --set-parameter pcmk_host_map -v '{DEVICE['pcmk_host_map']}'")
         cluster.run(ALPHA, "crm_attribute --name stonith-timeout --update 144 && ha config check && ha fencing drill")
 
         node = cluster.group_node()

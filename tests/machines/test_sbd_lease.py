@@ -19,6 +19,7 @@ WATCHDOG_S = 10
 SBD = f"""#!/bin/bash
 case $* in
 "-d /dev/shared dump") printf 'Timeout (%s) : %s\\n' watchdog {WATCHDOG_S} loop 1 msgwait 20 ;;
+"-d /dev/shared list") printf '0\\t%s\\tclear\\t\\n' $HOSTNAME ;;
 watch)
     cd /run/sbd && mkdir inquisitor watcher && cp /bin/bash inquisitor/sbd && cp /bin/sleep watcher/sbd
     exec -a "sbd: inquisitor" inquisitor/sbd -c '
@@ -43,9 +44,9 @@ UNIT = "[Service]\nRuntimeDirectory=sbd\nExecStart=/usr/sbin/sbd watch\nStandard
 def await_leases(cluster):
     def have_leases():
         status = json.loads(cluster["n1"].run("ha fencing status --output-as json", check=False).stdout)
-        return status["sbd_lease_obstacles"] == {"n1": "", "n2": ""}
+        return status["sbd_lease_obstacles"] == {"n1": "", "n2": ""} and len(status["sbd_slots"]) == 2
 
-    wait_until(have_leases, TIMEOUT_S, every=1, what="a lease on both nodes")
+    wait_until(have_leases, TIMEOUT_S, every=1, what="a lease and a known slot on both nodes")
 
 
 def replace_power_switch_by_sbd(cluster):

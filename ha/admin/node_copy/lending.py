@@ -28,8 +28,8 @@ _LEFTOVER = re.compile(
     r"|#.*#|\.#.*|\..*\.(sw[a-p]|\d+)|\.git"
 )
 """The names of what editors, package managers and interrupted commands leave behind. It may hold former keys."""
-_SBD_NODE = re.compile(rb"""(?m)^([ \t]*(?:export[ \t]+)?SBD_OPTS=(?:[^#\n]*?["' \t])?-n[ \t]*)[^\s"']+""")
-"""pcs writes the node's name into sbd's options."""
+_SBD_NODE = re.compile(rb"""(?m)^([ \t]*(?:export[ \t]+)?SBD_OPTS=(?:[^#\n]*["' \t])?-[czvDPRTWZ]*n[ \t]*)[^\s"']+""")
+"""The node's name in sbd's options. The last -n counts, and it may follow flags in the same word, as in -vn."""
 
 
 def for_another_node(copy: NodeCopy) -> NodeCopy:

@@ -16,6 +16,7 @@ from ha.cli.render import terminal
 from ha.cli.render.terminal import Styled
 from ha.cli.render.xml_result import XmlResult
 from ha.client.fence_state.document import as_document, nodes_by_obstacle
+from ha.client.fence_state.sbd_slots import unchecked_slot_notes
 from ha.client.rehearsal.model import Survival
 from ha.stonith.msg import DeviceDrill, FencingStatus, NodeFencing
 
@@ -52,6 +53,8 @@ def show(answer: FencingStatus, now_s: float, survivals: Sequence[Survival] = ()
         )
     for sentence in (*_power_off_lines(answer), *_lease_lines(answer), *_survival_lines(survivals)):
         terminal.line(sentence)
+    for note in unchecked_slot_notes(answer):
+        terminal.line(f"{note}.")
     if not answer.findings:
         terminal.line(Styled("Every node can be fenced, as far as a test without switching can show.", "good"))
         return
@@ -101,15 +104,19 @@ def _rows(answer: FencingStatus, now_s: float) -> Iterator[tuple[str | Styled, .
             tested, takes = _proved(level, drills, node.node, now_s), _takes(node, level, drills)
             if level == [WATCHDOG]:
                 tested, takes = "its watchdog is active", f"{answer.watchdogs.get(node.node, 0) / 1000:.0f} s"
-            if _lacks_sbd(answer, node.node, level):
-                tested = Styled("FAILED: no sbd daemon", "bad")
+            if failure := _sbd_failure(answer, node.node, level):
+                tested = Styled(f"FAILED: {failure}", "bad")
             yield node.node if number == 1 else "", str(number), " + ".join(level), tested, takes
         if not node.levels:
             yield node.node, "-", Styled("none", "bad"), "never", ""
 
 
-def _lacks_sbd(answer: FencingStatus, node: str, level: Sequence[str]) -> bool:
-    return any(each.sbd == "missing" and each.node == node and each.device in level for each in answer.findings)
+def _sbd_failure(answer: FencingStatus, node: str, level: Sequence[str]) -> str:
+    """Return in a few words why sbd keeps this level from fencing the node, or ""."""
+    findings = [each for each in answer.findings if each.node == node and each.device in level]
+    if any(each.sbd == "missing" for each in findings):
+        return "no sbd daemon"
+    return "wrong sbd slot" if any(each.wrong_slot for each in findings) else ""
 
 
 def proved_s(level: Sequence[str], drills: Sequence[DeviceDrill], target: str) -> int:
@@ -169,7 +176,7 @@ def result_as_xml(answer: FencingStatus, request: Sequence[str], code: int) -> s
             element.set("self-fencing-ms", str(answer.watchdogs[node.node]))
         for number, level in enumerate(node.levels, 1):
             drills = [drill for drill in answer.drills if drill.device in level]
-            at_s = 0 if _lacks_sbd(answer, node.node, level) else proved_s(level, drills, node.node)
+            at_s = 0 if _sbd_failure(answer, node.node, level) else proved_s(level, drills, node.node)
             entry = etree.SubElement(element, "level", {"index": str(number), "proved-at": str(at_s)})
             for device in level:
                 etree.SubElement(entry, "device", {"id": device})

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 
 from ha.apphbd.daemon import read_settings
 from ha.client.fence_state.document import nodes_by_obstacle
+from ha.client.fence_state.sbd_slots import wrong_slots
 from ha.client.problems import Problem, Severity, error, problem, warning
 from ha.client.source import optional
 from ha.client.source.cib import chosen_file
@@ -114,6 +115,7 @@ def _nodes(root: Root, configuration: Configuration) -> Iterator[Problem]:
     for each in (each for each in status.findings if each.sbd):
         severity: Severity = "error" if each.sbd == "missing" and status.enabled else "warning"
         yield problem(severity, "sbd", [each.device, each.node], each.what, each.remedy)
+    yield from wrong_slots(status)
     for obstacle, nodes in nodes_by_obstacle(status.sbd_lease_obstacles).items():
         if obstacle:
             what = f"SBD_PACEMAKER=yes has no effect on {', '.join(nodes)}, which a loss of the disk resets: {obstacle}"

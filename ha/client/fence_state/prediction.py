@@ -27,7 +27,7 @@ from ha.stonith.model.configuration import parse_configuration
 from ha.stonith.model.device import Device, attempt_timeout_ms
 from ha.stonith.model.execution import FenceMetadata
 from ha.stonith.model.sbd import uses_sbd
-from ha.stonith.msg import FenceAction, FencingStatus, SbdState
+from ha.stonith.msg import FenceAction, FencingStatus, SbdSlot, SbdState
 
 CHECK_DEVICES = "check the devices and their constraints: ha fencing status; after a repair: ha fencing drill"
 ASSUMED_WATCHDOG_TIMEOUT_MS = 60_000
@@ -92,6 +92,10 @@ class _ReportedSbd(SbdReports):
         findings = reported.findings if reported else ()
         self._missing = {(each.device, each.node) for each in findings if each.sbd == "missing"}
         self._waits = reported.sbd_lease_waits if reported else {}
+        self._slots = reported.sbd_slots if reported else {}
+
+    def slots(self) -> dict[str, SbdSlot]:
+        return self._slots
 
     def lease_wait_ms(self, node: str) -> int:
         return self._waits.get(node, 0)

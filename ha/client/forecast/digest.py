@@ -88,7 +88,7 @@ def _fencing(cluster: Cluster, fencing: FencingStatus | None) -> Iterator[object
     if fencing is None or not cluster.fencing_enabled:
         return
     yield bool(disarmed_for_s(cluster.options, cluster.now)), sorted(fencing.watchdogs.items())
-    yield sorted((each.device, each.node) for each in fencing.findings if each.sbd == "missing")
+    yield sorted((each.device, each.node) for each in fencing.findings if each.sbd == "missing" or each.wrong_slot)
     failed = {base.xml_id for each in cluster.failed if (base := cluster.find(each.resource_id)) and base.fence_device}
     doubted = failed | {each.device for each in fencing.drills if not each.ok}
     yield sorted(

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from ha.client.fence_state.arming import disarmed_for_s
 from ha.client.fence_state.prediction import CHECK_DEVICES, Fence, Fencer
+from ha.client.fence_state.sbd_slots import unchecked_slot_notes, wrong_slots
 from ha.client.problems import error, warning
 from ha.client.status.members import online_members
 from ha.client.status.model import Finding
@@ -30,7 +31,10 @@ def fencing_findings(cluster: Cluster, observed: Observations) -> Iterator[Findi
     yield from _lost_sbd_disks(observed)
     if not cluster.fencing_enabled or not fences(cluster) or disarmed_for_s(cluster.options, cluster.now):
         return
-    if observed.node is not None and observed.fencing is None:
+    if observed.fencing is not None:
+        yield from wrong_slots(observed.fencing)
+        yield from unchecked_slot_notes(observed.fencing)
+    elif observed.node is not None:
         yield "the fence devices were not checked, because stonithd has not answered"
     try:
         fencer = Fencer(cluster.document.root, cluster.now, observed.fencing)

@@ -109,7 +109,8 @@ const TABLE = [
   [["no-dc", "dc-not-answering", "dc-backing-off", "no-progress", "actions-overdue", "scheduler-fails"], [log]],
   [["no-fencing", "no-fence-device"], [addDevice, editOptions]],
   [["node-unfenceable"], [testFencing, fencing]],
-  [["fencer-offline", "fence-devices-invalid", "fencing-disarmed", "sbd-not-running", "sbd-disk-lost"], [fencing]],
+  [["fencer-offline", "fence-devices-invalid", "fencing-disarmed"], [fencing]],
+  [["sbd-not-running", "sbd-disk-lost", "sbd-wrong-slot"], [fencing]],
   [["option", "option-conflict"], [editOptions]],
 ];
 const REMEDIES = new Map(TABLE.flatMap(([codes, remedies]) => codes.map((code) => [code, remedies])));

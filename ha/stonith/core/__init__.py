@@ -27,7 +27,8 @@ The node that receives a request is its coordinator. The node that calls a fence
     absences          since when a node has certainly been outside the membership
     self_fencing      waits until the target's watchdog must have reset it
     sbd_monitor       checks whether an sbd daemon runs on this node
-    sbd_reports       which nodes run sbd; without it, fence_sbd does not count
+    sbd_slot_reader   finds out which slot that daemon reads
+    sbd_reports       which nodes run sbd, and on which slot; without the right one, fence_sbd does not count
     sbd_lease         lets this node's sbd feed the watchdog without its disk, on fresh proof of quorum
     sbd_expiry        waits until the lease of the target's sbd has expired
     history           the fencing history

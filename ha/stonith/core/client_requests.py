@@ -14,7 +14,7 @@ from ha.stonith.core.device_queries import DeviceQueries
 from ha.stonith.core.device_tests import DeviceTests
 from ha.stonith.core.history import FenceLog
 from ha.stonith.core.power_questions import PowerQuestions
-from ha.stonith.core.readiness import findings, node_fencing
+from ha.stonith.core.readiness import findings, node_fencing, unchecked_slots
 from ha.stonith.core.registry import Registry
 from ha.stonith.msg import (
     ConfirmFenced,
@@ -108,4 +108,6 @@ class ClientRequests:
             sbd_lease_obstacles=self._registry.sbd.lease_obstacles(),
             power_off_limits=self._power.limits(),
             missing_proof=dict(self._absent_peer.missing_proof),
+            sbd_slots=self._registry.sbd.slots(),
+            sbd_unchecked_slots=unchecked_slots(self._registry, self._cluster.members),
         )

@@ -222,7 +222,7 @@ class DeviceCalls:
     # Results ---------------------------------------------------------------------------------------------------------
 
     def _checked(self, fence: Task, result: FenceAgentResult) -> FenceAgentResult:
-        """Turn the agent's success into a failure if the target has reported meanwhile that it runs no sbd."""
+        """Turn the agent's success into a failure if a report has shown meanwhile that sbd misses the message."""
         objection = self._registry.objection(fence.device.id, fence.target, fence.action) if result.ok else ""
         return replace(result, ok=False, rc=FAILURE, reason=objection) if objection else result
 

@@ -334,6 +334,9 @@ class DeviceTests:
                 test.checks.append(replace(check, ok=False, reason=reason, remedy=mapping_remedy(device, metadata)))
             elif check.target not in refused and lacks_outlet(device, metadata, output, check.target, nodes):
                 test.doubts[check.target] = check
+            elif check.target not in refused and registry.sbd.confirms_slot(device, check.target):
+                # sbd never frees a slot, so an unused one with the node's name is no sign of a swap.
+                test.checks.append(DrillCheck("list", True, check.target))
             else:
                 test.checks.append(check)
 

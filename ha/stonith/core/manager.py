@@ -529,6 +529,8 @@ class FenceManager:
             case "sbd", (SbdWatchers() | OSError()):
                 self._sbd_monitor.on_result(outcome)
                 self._sbd_leases.resume()
+            case "slot", (str() | OSError()):
+                self._sbd_monitor.on_slot_name(outcome)
             case "lease", (SbdSetup() | OSError()):
                 self._sbd_leases.on_setup(outcome)
             case "msgwait", (int() | OSError()):

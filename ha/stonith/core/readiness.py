@@ -28,6 +28,16 @@ def node_fencing(registry: Registry, log: FenceLog, nodes: list[str]) -> list[No
     return found
 
 
+def unchecked_slots(registry: Registry, members: tuple[str, ...]) -> dict[str, str]:
+    """Return the members whose fencing through sbd would count without a known slot, each with the reason."""
+    return {
+        node: reason
+        for node in sorted(members)
+        if (reason := registry.sbd.why_slot_is_unknown(node))
+        and any(not registry.objection(device.id, node, "reboot") for device in sbd_devices_for(registry, node))
+    }
+
+
 def findings(
     registry: Registry, device_tests: DeviceTests, members: tuple[str, ...], nodes: list[str], unix_s: int
 ) -> Iterator[Finding]:
@@ -76,6 +86,11 @@ def _node_findings(registry: Registry, node: str, members: tuple[str, ...]) -> I
 def _sbd_findings(registry: Registry, node: str) -> Iterator[Finding]:
     for device in sbd_devices_for(registry, node):
         state = registry.sbd.state(device, node)
+        if mistake := registry.sbd.slot_mistake(device, node):
+            what = f"{device.id} cannot fence {node}: {mistake.reason}"
+            yield Finding(what, mistake.remedy, node=node, device=device.id, wrong_slot=True)
+            if state == "unknown":
+                continue  # the findings for this state warn that the fencing counts
         if node in registry.configuration.remote_nodes and state != "missing":
             what = f"remote node {node} cannot report whether sbd runs there: a fence by {device.id} counts regardless"
             yield Finding(what, f"make sure that sbd runs on {node}", node=node, device=device.id, sbd="unknown")

@@ -4,6 +4,9 @@
 A device counts as watched while sbd would read its message, and also once sbd has lost the disks or its inquisitor and
 resets the node, at once or when its lease ends. The node's last report before such a reset decides whether its
 resources are recovered.
+
+The report names the slot that sbd reads. A wrong slot blocks no starts, because another device may fence the node, and
+a fencing that fails is safe.
 """
 
 from __future__ import annotations
@@ -13,11 +16,13 @@ from msgspec.structs import replace
 from ha.machine import Execute, Outbox
 from ha.stonith.core.plan import sbd_devices_for
 from ha.stonith.core.registry import Registry
+from ha.stonith.core.sbd_slot_reader import SlotReader
 from ha.stonith.model.device import Device
 from ha.stonith.model.execution import KeepFenceRecord
 from ha.stonith.model.records import SBD_SEEN, decode, encode
 from ha.stonith.model.sbd import FindSbdWatchers, SbdWatchers, SeenWatchers, disks_of, remedy, sbd_devices
 from ha.stonith.model.sbd_lease import SbdSetup
+from ha.stonith.model.sbd_slot import writes_to
 
 INTERVAL_MS = 1_000
 NAME = "sbd"
@@ -29,6 +34,7 @@ class SbdMonitor:
         self._outbox = outbox
         self._node = node
         self._registry = registry
+        self._slot_reader = SlotReader(outbox)
         self._checking: list[Device] | None = None
         """The devices of the check in flight, if there is one."""
         self._is_wanted = False
@@ -57,6 +63,10 @@ class SbdMonitor:
         if pid == self.seen.pid:
             self._keep(replace(self.seen, setup=setup))
 
+    def on_slot_name(self, name: str | OSError) -> None:
+        self._keep(self._slot_reader.on_result(name, self.seen))
+        self.check()
+
     def check(self) -> None:
         """Start a check. Called by the timer, and when the configuration or the view has changed."""
         if self._checking is not None or not self._registry.known:
@@ -64,7 +74,9 @@ class SbdMonitor:
         devices = sbd_devices(self._registry.configuration)
         if not devices and not self._is_wanted:
             self._problem = ""
-            self._registry.sbd.report_own(watched=(), unwatched=(), blocks_starts=False, lost=())
+            self._registry.sbd.report_own(
+                watched=(), unwatched=(), blocks_starts=False, lost=(), slot="", slot_failure="", misaddressed=()
+            )
             return
         self._checking, disks = devices, [disks_of(device) for device in devices]
         self._outbox.emit(Execute(NAME, FindSbdWatchers(sum(disks, ()), with_configured=not (disks and all(disks)))))
@@ -79,28 +91,50 @@ class SbdMonitor:
         self.watched = found.daemon.watched
         if isinstance(result, SbdWatchers):
             self._keep(replace(self.seen.updated(result.daemon), boot=self.seen.boot or self._incarnation))
+        self._outbox.arm_in(NAME, INTERVAL_MS)
+        if devices and found.daemon.slots:
+            self._slot_reader.read_if_due(found.daemon, self.seen)
+            if not self.seen.slot and not self._slot_reader.failure(self.seen.pid):
+                return  # a report without the slot would let resources start here while any fencing counts
+        self._report(devices, found, f" (the check failed: {result})" if isinstance(result, OSError) else "")
+
+    def _report(self, devices: list[Device], found: SbdWatchers, cause: str) -> None:
+        """Update this node's report, and log its most serious problem. `cause` is added to that of a missing sbd."""
+        reports, slot = self._registry.sbd, self.seen.slot
         lost = [device for device in devices if not found.cover(device) and self.seen.reset_is_due(found, device)]
-        watched = tuple(device.id for device in devices if found.cover(device) or device in lost)
-        unwatched = tuple(device.id for device in devices if device.id not in watched)
-        needed = [device for device in sbd_devices_for(self._registry, self._node) if device.id in unwatched]
+        covered = [device for device in devices if found.cover(device) or device in lost]
+        watched = [device for device in covered if not slot or writes_to(device, self._node, slot)]
+        planned = sbd_devices_for(self._registry, self._node)
+        needed = [device for device in planned if device not in covered]
         blocks_starts = bool(needed) and self._registry.configuration.options.enabled
-        problem = ""
+        reports.report_own(
+            watched=tuple(device.id for device in watched),
+            unwatched=tuple(device.id for device in devices if device not in watched),
+            misaddressed=tuple(device.id for device in covered if device not in watched),
+            lost=tuple(device.id for device in lost),
+            blocks_starts=blocks_starts,
+            boot=self.seen.boot if devices or self.seen.setup else "",
+            slot=slot,
+            slot_failure="" if slot else self._slot_reader.failure(self.seen.pid),
+        )
         if blocks_starts:
-            cause = f" (the check failed: {result})" if isinstance(result, OSError) else ""
             problem = (
                 f"no sbd daemon on this node watches the disk of {needed[0].id}{cause}: that device cannot fence this "
                 f"node, and no resources start here; {remedy(needed[0], self._node)}"
             )
-        elif lost and self._registry.sbd.has_lease(self._node):
+        elif lost and reports.has_lease(self._node):
             problem = f"sbd no longer reads the disk of {lost[0].id}: this node is reset as soon as sbd's lease ends"
         elif lost:
             problem = f"sbd no longer reads the disk of {lost[0].id}: the watchdog will reset this node"
+        else:
+            problem = self._slot_problem(planned)
         self._log(problem)
-        self._registry.sbd.report_own(
-            watched=watched, unwatched=unwatched, blocks_starts=blocks_starts,
-            lost=tuple(device.id for device in lost), boot=self.seen.boot if devices or self.seen.setup else "",
-        )  # fmt: skip
-        self._outbox.arm_in(NAME, INTERVAL_MS)
+
+    def _slot_problem(self, planned: list[Device]) -> str:
+        for device in planned:
+            if mistake := self._registry.sbd.slot_mistake(device, self._node):
+                return f"{device.id} cannot fence this node: {mistake.reason}; {mistake.remedy}"
+        return ""
 
     def _keep(self, seen: SeenWatchers) -> None:
         if seen != self.seen:

@@ -4,10 +4,11 @@
 Problem. fence_sbd only writes a message to a disk. It succeeds whether or not a daemon on the target reads it.
 
 Rule. A fence by such a device does not count for a node that has reported that no sbd watches the device's disks.
+Nor does it count if the reported slots do not fit the device as it is configured now (`ha.stonith.model.sbd_slot`).
 
 * A report holds for one node incarnation, and is durable.
 * A member reports for itself. Reports of absent nodes are passed on, and the latest one wins.
-* A node without a report (release 0.1.0, or never seen) is fenced with a warning.
+* A node without a report (release 0.1.0, or never seen) is fenced with a warning. So is one that names no slot.
 * A cluster that has never had such a device or a lease sends and stores nothing.
 
 A report also announces the wait for its node's lease (`sbd_lease`), and confirms the waits of the other nodes. Both
@@ -27,7 +28,8 @@ from ha.stonith.core.cluster import CRMD, EVERY_STONITHD
 from ha.stonith.model.device import Device
 from ha.stonith.model.records import SBD, KnownSbdReports, RecordError, decode, encode
 from ha.stonith.model.sbd import uses_sbd
-from ha.stonith.msg import SbdReport, SbdState, SbdStatus, SelfFencers
+from ha.stonith.model.sbd_slot import SlotMistake, find_mistake, writes_to
+from ha.stonith.msg import SbdReport, SbdSlot, SbdState, SbdStatus, SelfFencers
 
 
 class SbdReports:
@@ -57,21 +59,56 @@ class SbdReports:
         report = self._known.get(node)
         if report is None:
             return "unknown"
-        if device.id in report.watched:
+        covered = report.watched + report.misaddressed
+        if device.id in covered:
             return "running"
-        return "missing" if device.id in report.unwatched or (report.unwatched and not report.watched) else "unknown"
+        return "missing" if device.id in report.unwatched or (report.unwatched and not covered) else "unknown"
+
+    def slots(self) -> dict[str, SbdSlot]:
+        return {each.node: SbdSlot(each.slot, each.node in self._members) for each in self._sorted() if each.slot}
+
+    def slot_mistake(self, device: Device, target: str) -> SlotMistake | None:
+        """Return why the device's message would miss the target's sbd, or would reset another member.
+
+        The slot of another absent node is ignored, because that node may have been corrected, renamed or removed.
+        """
+        slots = {
+            node: slot.name
+            for node, slot in self.slots().items()
+            if (node == target or slot.is_member) and self.state(device, node) != "missing"
+        }
+        return find_mistake(device, target, slots)
+
+    def confirms_slot(self, device: Device, node: str) -> bool:
+        """Return True if the device uses sbd, and writes to the slot that the node has reported."""
+        slot = self.slots().get(node)
+        return uses_sbd(device) and slot is not None and writes_to(device, node, slot.name)
+
+    def why_slot_is_unknown(self, node: str) -> str:
+        """Return why it is not known which slot the node's sbd reads, or "" if it is known."""
+        report = self._known.get(node)
+        if report is not None and (report.slot or report.slot_failure):
+            return report.slot_failure
+        return "no slot has been reported, and releases before 0.5.0 report none"
 
     def objection(self, device: Device | None, target: str, action: str) -> str:
         """Return why the device's success would not mean that the target is down, or "" if it would."""
-        if device is None or action == "on" or not uses_sbd(device) or self.state(device, target) != "missing":
+        if device is None or action == "on" or not uses_sbd(device):
             return ""
-        return f"{target} has reported that no sbd daemon watches the disk, so nothing would reset it"
+        if self.state(device, target) == "missing":
+            return f"{target} has reported that no sbd daemon watches the disk, so nothing would reset it"
+        mistake = self.slot_mistake(device, target)
+        return mistake.reason if mistake else ""
 
     def warn_if_unknown(self, device: Device | None, target: str, action: str) -> None:
-        if device is None or action == "on" or not uses_sbd(device) or self.state(device, target) != "unknown":
+        if device is None or action == "on" or not uses_sbd(device):
             return
-        text = f"{target} has not reported whether sbd runs there; the fence by {device.id} works only if it does"
-        self._outbox.log("warning", text)
+        if self.state(device, target) == "unknown":
+            text = f"{target} has not reported whether sbd runs there; the fence by {device.id} works only if it does"
+            self._outbox.log("warning", text)
+        elif reason := self.why_slot_is_unknown(target):
+            text = f"the fence by {device.id} counts although the slot of sbd on {target} was not checked: {reason}"
+            self._outbox.log("warning", text)
 
     def lease_wait_ms(self, node: str) -> int:
         """Return how long the node may run without its disks after its loss, or 0 if its sbd gets no lease."""

@@ -8,17 +8,18 @@ from collections.abc import Mapping
 
 from ha.root import Root
 from ha.saved_text import ConfigError
-from ha.sbd.header import read_timeouts_s
+from ha.sbd.header import read_slot_name, read_timeouts_s
 from ha.sbd.settings import SbdSettings, read_sbd_settings
 from ha.sbd.watchers import find_daemon
 from ha.shell.loop import Loop
 from ha.stonith.model.sbd import FENCE_SBD, FindSbdWatchers, SbdWatchers
 from ha.stonith.model.sbd_lease import ReadSbdSetup, SbdSetup
+from ha.stonith.model.sbd_slot import ReadSbdSlotName
 from ha.stonith.model.sbd_timeout import ReadSbdMsgwait
 
 
 class SbdAdapter:
-    requests: tuple[type, ...] = (FindSbdWatchers, ReadSbdMsgwait, ReadSbdSetup)
+    requests: tuple[type, ...] = (FindSbdWatchers, ReadSbdMsgwait, ReadSbdSetup, ReadSbdSlotName)
 
     def __init__(self, root: Root) -> None:
         self._root = root
@@ -35,6 +36,9 @@ class SbdAdapter:
             return
         if isinstance(request, ReadSbdSetup):
             self._loop.in_thread(operation, read_setup, self._root, request.disks)
+            return
+        if isinstance(request, ReadSbdSlotName):
+            self._loop.in_thread(operation, read_slot_name, self._root, request.slots)
             return
         assert isinstance(request, FindSbdWatchers), request
         self._loop.in_thread(operation, self._find, request)

@@ -6,7 +6,7 @@ from __future__ import annotations
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ha.sbd.model import Daemon, disks_needed
+from ha.sbd.model import Daemon, WatchedSlot, disks_needed
 from ha.stonith.model.configuration import Configuration
 from ha.stonith.model.device import Device
 from ha.stonith.model.sbd_lease import SbdSetup
@@ -45,6 +45,10 @@ class SeenWatchers(Struct, frozen=True):
     """Read once if the daemon follows Pacemaker."""
     boot: str = ""
     """The incarnation of the stonithd that first stored this record, which stands for the machine's present boot."""
+    slot: str = ""
+    """The name of the daemon's slot on its disks, or "" until that has been read."""
+    named_slots: frozenset[WatchedSlot] = frozenset()
+    """The slots that the daemon watched when that name was read."""
 
     def updated(self, daemon: Daemon) -> SeenWatchers:
         """Return this record with a new observation. It ends with the daemon that it describes."""

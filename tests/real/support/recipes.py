@@ -16,7 +16,7 @@ REPEATED = ("ha status", "crm_mon ", "drbdadm dstate ")
 """Commands that only read. The reader repeats them until the cluster has converged."""
 REPEAT_TIMEOUT_S = 180
 PROMOTED = " (promoted)"
-OWN_SETTING = re.compile(r"(?m)^(server_id=|wsrep_node_address=192\.0\.2\.)1$")
+OWN_SETTING = re.compile(r'(?m)^(server_id=|wsrep_node_address=192\.0\.2\.|SBD_OPTS="-n n)1(?="?$)')
 """The settings that end with the number of the node."""
 
 

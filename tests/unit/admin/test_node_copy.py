@@ -149,14 +149,15 @@ def test_a_key_that_is_cut_stays_cut_without_the_record(roots):
     assert (b.state("heartbeat") / cut_keys.RECORD).read_bytes() == b""
 
 
-def test_the_lenders_name_and_address_are_replaced(roots, monkeypatch):
+@pytest.mark.parametrize("option", ["-n ", "-v -n ", "-n", "-vn ", "-n x -n "])
+def test_the_lenders_name_and_address_are_replaced(roots, monkeypatch, option):
     a, b = roots
     monkeypatch.setattr(lending, "is_own_address", lambda address: False)
     monkeypatch.setattr(lending, "address_towards", {"192.0.2.1": "192.0.2.2"}.get)
-    put(a, "/etc/default/sbd", '# SBD_OPTS="-n x"\nSBD_OPTS="-v -n a"\n')
+    put(a, "/etc/default/sbd", f'# SBD_OPTS="-n x"\nSBD_OPTS="{option}a"\n')
     put(a, "/etc/ha.d/mgmtd.cf", "listen 192.0.2.1:5560\n")
     install(b, lent(a))
-    assert b.path("/etc/default/sbd").read_text() == '# SBD_OPTS="-n x"\nSBD_OPTS="-v -n b"\n'
+    assert b.path("/etc/default/sbd").read_text() == f'# SBD_OPTS="-n x"\nSBD_OPTS="{option}b"\n'
     assert b.path("/etc/ha.d/mgmtd.cf").read_text() == "listen 192.0.2.2:5560\n"
 
 

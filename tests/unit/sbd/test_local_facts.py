@@ -123,7 +123,7 @@ def test_only_an_active_watcher_of_the_disk_counts(tmp_path, title, state, paren
     [
         ([], Daemon()),
         ([INQUISITOR], Daemon(10, feeding="on disks")),
-        ([INQUISITOR, WATCHER], Daemon(10, watchers=1, feeding="on disks")),
+        ([INQUISITOR, WATCHER], Daemon(10, watchers=1, feeding="on disks", slots=frozenset({("/dev/a", 0)}))),
         pytest.param([INQUISITOR, (9, "sbd: inquisitor", "S 10")], Daemon(10, feeding="on disks"), id="new watcher"),
         pytest.param([(9, "sbd\0watch", "S 1"), (10, "sbd: inquisitor", "S 9")], Daemon(10), id="starting"),
         ([INQUISITOR, (11, "sbd: watcher: Pacemaker", "S 10")], Daemon(10, feeding=EITHER, follows_pacemaker=True)),

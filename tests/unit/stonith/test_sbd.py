@@ -28,7 +28,8 @@ EITHER = "on disks or cluster"
 
 def sbd(disks, feeding="on disks", pid=7, follows=False):
     """Return the state of an sbd with a watcher for each letter of `disks`."""
-    return Daemon(pid, frozenset(f"/dev/{disk}" for disk in disks), len(disks), feeding, follows)
+    paths = frozenset(f"/dev/{disk}" for disk in disks)
+    return Daemon(pid, paths, len(disks), feeding, follows, frozenset((path, 0) for path in paths))
 
 
 def run_sbd(world, *nodes):

@@ -43,6 +43,7 @@ from ha.stonith.model.execution import (
 )
 from ha.stonith.model.sbd import FindSbdWatchers, SbdWatchers
 from ha.stonith.model.sbd_lease import ReadSbdSetup, SbdSetup
+from ha.stonith.model.sbd_slot import ReadSbdSlotName
 from ha.stonith.model.sbd_timeout import ReadSbdMsgwait
 from ha.stonith.msg import ROLL_CALL, DeviceOperation, DeviceOperationDone, Fenced, FenceNode, RunDevice
 from tests.harness import Killed as Killed
@@ -92,6 +93,9 @@ class Node(Worker):
         self.replies: list[Message] = []
         self.lrmd: list[DeviceOperationDone] = []
         self.sbd = Daemon()
+        self.sbd_slot: str | OSError | None = name
+        """The outcome of reading the name of sbd's slot. None if the reading hangs."""
+        self.slot_readings = 0
         self.sbd_setup: SbdSetup | OSError = SbdSetup(watchdog_s=5, loop_s=1, io_s=3)
         self.msgwait_s: int | OSError = 10
         self.old_cib: tuple[str, Version] | None = None
@@ -199,6 +203,10 @@ class Node(Worker):
                 self.give(Finished(operation, Adopted(records=dict(self.records), jobs=jobs)))
             case FindSbdWatchers():
                 self.give(Finished(operation, SbdWatchers(self.sbd)))
+            case ReadSbdSlotName():
+                self.slot_readings += 1
+                if self.sbd_slot is not None:
+                    self.give(Finished(operation, self.sbd_slot))
             case ReadSbdSetup():
                 self.give(Finished(operation, self.sbd_setup))
             case ReadSbdMsgwait():
