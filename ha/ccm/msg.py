@@ -97,7 +97,7 @@ class View(msgspec.Struct, frozen=True):
     The peer has no quorum either until it has fenced this node. A node that has started alone is not a survivor.
     """
     needs_proof: bool = False
-    """This is one of two nodes without a tie-breaker, which ran last and has started alone.
+    """This is one of two nodes, which ran last and has started alone.
 
     It has no quorum until its peer is known to be down, or the crmd sends FencingDisabled (`ha.crm.core.dc.proof`).
     """
@@ -287,7 +287,10 @@ class FencesAbsentPeer(Message, frozen=True, kw_only=True):
 
 
 class ArbiterChoice(Message, frozen=True, kw_only=True):
-    """Only on corosync, after FencesAbsentPeer: the quorum device has begun or ceased to vote for this node alone."""
+    """After FencesAbsentPeer: the quorum device has begun or ceased to vote for this node.
+
+    On the built-in layer, only the node that ran last receives it, and is always chosen.
+    """
 
     view: ViewId
     is_chosen: bool

@@ -44,13 +44,18 @@ def test_the_node_waits_by_default_and_with_the_option_fences_its_peer_and_saves
         start_with_device(cluster)
         n2 = cluster["n2"]
 
+        # n1 runs last, and has the device's vote after its boot. Neither proves that n2 is still down.
+        with cluster.disturbing("n2", without=["n2"]):
+            cluster.run("n2", "systemctl stop heartbeat")
         cut_power_and_start_n1(cluster)
-        wait_until(lambda: "waits for n2" in problems(cluster, "n1"), TIMEOUT_S, every=1, what="n1 waits")
+        waiting = "waits for n2, which may have gone on"
+        wait_until(lambda: waiting in problems(cluster, "n1"), TIMEOUT_S, every=1, what="n1 waits")
         assert "go-on-without n2" in problems(cluster, "n1") and "fence-absent-peer=true" in problems(cluster, "n1")
         assert not cluster.hosts_of(services.CLONED)
         n2.power_on()
         cluster.settle()
 
+        assert "ha option set fence-absent-peer=true" in cluster.run("n1", "ha config check")
         cluster.run("n1", "ha option set fence-absent-peer=true")
         with cluster.disturbing("n1", without=["n1"]):
             cluster.run("n1", "systemctl stop heartbeat")

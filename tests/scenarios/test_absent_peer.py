@@ -219,10 +219,12 @@ def test_setting_the_option_on_a_node_that_runs_alone_fences_nobody():
     pair.cut_power()
     pair.start(["n2"])
     pair.run()
-    pair.configure("n2", to_xml(["property fence-absent-peer=true"]))
+    assert pair.go_on_without(["n1"], "n2") == "done"
+    pair.run(3)
+    assert pair.configure("n2", to_xml(["property fence-absent-peer=true"])).outcome == "committed"
     pair.kill("n2", "cib")
     pair.run(15)
-    assert pair.story.events == ["start on n2"]
+    assert pair.story.events == ["fence n1", "start on n2"], "the only fencing is the confirmation"
 
 
 def test_a_tie_breaker_that_has_chosen_the_peer_keeps_the_node_waiting():

@@ -7,20 +7,29 @@ import pytest
 
 from ha.ccm.msg import GetMembership, MembershipEvent
 from ha.machine import Execute, Fence
+from ha.sim import worker_faults
 from ha.sim.cluster import Cluster
 from ha.sim.configuration import to_xml
 from ha.sim.power import StatusFault, SwitchFault
 from ha.sim.rings.service import corosync_of
 from ha.sim.stack import make_world
+from ha.sim.targeted_faults import NoSpinning
 from ha.sim.world import Watcher
 from ha.stonith.model.execution import RunFenceAgent
 from ha.stonith.msg import ConfirmFenced, Fenced, FencingStatus, GetFencingStatus
 
 LAYERS = {"heartbeat": {}, "corosync": {"ground": "corosync"}}
+ARBITERS = {
+    "register": {"tie_breaker": "register"},
+    "ping": {"tie_breaker": "ping"},
+    "device": {"ground": "corosync", "qdevice": "yes"},
+}
 WAIT_S = 14
 """Longer than initdead and a fencing."""
 DETECTS = "detect-power-off=true"
 on_both_layers = pytest.mark.parametrize("layer", LAYERS)
+with_each_arbiter = pytest.mark.parametrize("layer", ARBITERS)
+in_each_pair = pytest.mark.parametrize("layer", [*LAYERS, "register", "device"])
 
 
 class Story(Watcher):
@@ -44,8 +53,8 @@ class Story(Watcher):
 class Pair(Cluster):
     """n2 has been stopped cleanly and is still on. n1 runs web."""
 
-    def __init__(self, layer, *lines, meta="detect-power-off=false"):
-        super().__init__(make_world(["n1", "n2"], LAYERS[layer], seed=1))
+    def __init__(self, layer, *lines, meta="detect-power-off=false", **options):
+        super().__init__(make_world(["n1", "n2"], (LAYERS | ARBITERS)[layer] | options, seed=1))
         self.story = Story()
         self.world.watch(self.story)
         self.start(["n1", "n2"])
@@ -80,6 +89,15 @@ class Pair(Cluster):
         self.story.questions = 0
         self.start(["n1"])
         self.run()
+
+    def let_peer_go_on(self):
+        self.power_off("n1")
+        self.bring_up("n2")
+        self.run()
+        if not self.view("n2").quorate:
+            assert self.go_on_without(["n1"], "n2") == "done"
+        self.run(3)
+        assert self.places()["web"] == ["n2"]
 
     def view(self, node="n1"):
         return self.ask(node, "ccm", GetMembership(), MembershipEvent).view
@@ -122,7 +140,7 @@ def test_a_repaired_node_starts_nothing_beside_the_peer_that_has_gone_on_and_the
     assert pair.story.events == ["stop on n2", "start on n1"]
 
 
-@on_both_layers
+@in_each_pair
 def test_the_waiting_node_changes_nothing_and_survives_restarts_of_every_kind(layer):
     pair = Pair(layer)
     pair.power_off("n2")
@@ -144,7 +162,7 @@ def test_the_waiting_node_changes_nothing_and_survives_restarts_of_every_kind(la
     assert pair.story.events == ["start on n1"], "it is still the node that ran last"
 
 
-@on_both_layers
+@in_each_pair
 @pytest.mark.parametrize("proof", [Pair.fence_peer, Pair.force])
 def test_an_operator_gives_the_proof_which_outlasts_the_restart_of_any_worker(layer, proof):
     pair = Pair(layer)
@@ -154,10 +172,13 @@ def test_an_operator_gives_the_proof_which_outlasts_the_restart_of_any_worker(la
     for worker in ("heartbeat", "ccm", "cib", "crmd", "stonithd"):
         pair.kill("n1", worker)
         pair.run(2)
+    worker_faults.reload(pair, pair.node("n1"))
+    pair.run(5)
+    assert "n2" in pair.view().votes
     assert pair.view().quorate and pair.story.events == [*["off n2"] * (proof is Pair.fence_peer), "start on n1"]
 
 
-@on_both_layers
+@in_each_pair
 def test_it_fences_a_peer_that_is_reported_as_off_and_leaves_it_off(layer):
     pair = Pair(layer, meta=DETECTS)
     pair.power_off("n2")
@@ -230,7 +251,7 @@ def test_ignoring_quorum_it_fences_the_peer_before_it_starts(layer):
     assert pair.story.events == ["reboot n2", "start on n1"]
 
 
-@on_both_layers
+@in_each_pair
 def test_without_fencing_it_needs_no_proof(layer):
     pair = Pair(layer, "property stonith-enabled=false")
     pair.stop("n1")
@@ -243,3 +264,91 @@ def test_without_fencing_corosync_still_waits_for_all_after_a_boot():
     pair = Pair("corosync", "property stonith-enabled=false")
     pair.boot_alone()
     assert pair.story.events == [] and not corosync_of(pair.world).is_quorate("n1")
+
+
+@with_each_arbiter
+def test_the_vote_of_an_arbiter_is_no_proof(layer):
+    pair = Pair(layer, "property no-quorum-policy=freeze")
+    pair.let_peer_go_on()
+    pair.world.register.unreachable = {"n2"}
+    pair.boot_alone()
+    assert layer != "device" or corosync_of(pair.world).is_quorate("n1")
+    assert pair.is_waiting() and pair.places()["web"] == ["n2"]
+
+
+@with_each_arbiter
+@pytest.mark.parametrize("option", ["fence-absent-peer=true", "no-quorum-policy=ignore"])
+def test_an_option_lets_it_fence_and_a_peer_that_may_have_deleted_it_stays_off(layer, option):
+    pair = Pair(layer, f"property {option}")
+    pair.let_peer_go_on()
+    pair.world.register.unreachable = {"n2"}
+    pair.boot_alone()
+    pair.run(5)
+    assert pair.story.events[-2:] == ["reboot n2" if layer == "device" else "off n2", "start on n1"]
+    assert pair.view().quorate
+
+
+def test_fence_absent_peer_also_fences_a_peer_on_which_only_corosync_runs():
+    pair = Pair("device", "property fence-absent-peer=true")
+    pair.stop("n1")
+    pair.bring_up("n1")
+    pair.run(WAIT_S + 5)
+    assert pair.story.events == ["stop on n1", "reboot n2", "start on n1"]
+
+
+def test_it_does_not_count_on_the_watchdog_of_a_peer_that_may_have_quorum():
+    pair = Pair("register", "property fence-absent-peer=true stonith-watchdog-timeout=-1", watchdog="15000")
+    pair.bring_up("n2")
+    pair.run()
+    pair.power_off("n2")
+    pair.run()
+    assert "n2" in pair.ask("n1", "stonithd", GetFencingStatus(request_id="1"), FencingStatus).watchdogs
+    pair.change("primitive switch stonith:fence_switch params pcmk_host_check=static-list pcmk_host_list=n1")
+    pair.run(1)
+    pair.let_peer_go_on()
+    pair.boot_alone()
+    pair.run(45)
+    assert pair.is_waiting()
+
+
+def test_its_watchdog_spares_a_waiting_node_that_has_left_a_service_running():
+    pair = Pair("register", "property stonith-watchdog-timeout=-1", watchdog="15000")
+    pair.change("property maintenance-mode=true")
+    pair.run(1)
+    pair.stop("n1")
+    pair.bring_up("n1")
+    pair.run(60)
+    assert pair.is_waiting() and pair.places()["web"] == ["n1"]
+
+
+@pytest.mark.parametrize("has_waited", [False, True])
+def test_ignoring_quorum_a_node_that_finds_itself_deleted_neither_starts_nor_fences(has_waited):
+    pair = Pair("register", "property no-quorum-policy=ignore")
+    pair.let_peer_go_on()
+    if has_waited:  # its CIB then shows the peer as unclean
+        pair.break_switch(SwitchFault("fails"))
+        pair.boot_alone()
+        pair.power_off("n1")
+        pair.behave()
+        pair.heal()
+    pair.story.events.clear()
+    pair.world.watch(NoSpinning())
+    pair.bring_up("n1")
+    pair.run(2 * WAIT_S)
+    assert pair.story.events == []
+    assert pair.change_nodes("add", "n1", "n2") == "done"
+    pair.run()
+    assert pair.story.events == ["stop on n2", "start on n1"]
+
+
+@pytest.mark.parametrize("layer", ["register", "device"])
+def test_ignoring_quorum_a_node_that_ran_without_the_arbiter_fences_again_after_a_boot(layer):
+    pair = Pair(layer, "property no-quorum-policy=ignore")
+    pair.bring_up("n2")
+    pair.run()
+    pair.world.register.unreachable = {"n1"}
+    pair.power_off("n2")
+    pair.run(2 * WAIT_S)
+    pair.boot_alone()
+    pair.run()
+    assert pair.story.events == ["reboot n2", "start on n1"]

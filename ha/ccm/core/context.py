@@ -147,7 +147,7 @@ class Context(Outbox):
 
     def needs_proof(self, group: tuple[str, ...]) -> bool:
         """Return True if this node ran last and has started alone, so that its quorum depends on its peer's fate."""
-        is_pair = isinstance(self.quorum, quorum.TwoNode) and not self.has_tie_breaker
+        is_pair = isinstance(self.quorum, quorum.TwoNode)
         return is_pair and group == (self.node,) and self.state.last_man and self.state.needs_proof
 
     def _is_being_forced(self, change: Change, group: tuple[str, ...]) -> bool:

@@ -2,8 +2,8 @@
 """Forced quorum: nodes without quorum continue because an operator confirms that the missing nodes are off.
 
 In a two-node cluster, the confirmation counts as fencing, and the peer stays in the node list. With more nodes, or with
-a tie-breaker, the named nodes are deleted. The new list is agreed as in `node_changes`, with the confirmation in place
-of a majority by the old list.
+a tie-breaker on a node that did not run last, the named nodes are deleted. The new list is agreed as in `node_changes`,
+with the confirmation in place of a majority by the old list.
 
 Why there is no split brain if the confirmation is true
 
@@ -64,7 +64,9 @@ class ForcedQuorum:
 
     @property
     def _uses_two_node_rule(self) -> bool:
-        return self.context.quorum.name == TwoNode.name and not self.context.has_tie_breaker
+        """True if the peer's fencing can give this node quorum, so that the peer need not be deleted."""
+        context = self.context
+        return context.quorum.name == TwoNode.name and (context.state.last_man or not context.has_tie_breaker)
 
     @property
     def _others(self) -> Set[str]:

@@ -23,6 +23,7 @@ from ha.ccm.core.view_status import ViewStatus
 from ha.ccm.msg import (
     NO_SUBSCRIBERS,
     Accept,
+    ArbiterChoice,
     AskToVouch,
     Casts,
     CastsTaken,
@@ -296,6 +297,8 @@ class Ccm:
     def on_fences_absent_peer(self, sender: object, message: FencesAbsentPeer) -> None:
         if sender == CRMD and self.tie_breaker is not None:
             self.tie_breaker.fences_peer_in = message.view
+            if self.context.needs_proof((self.context.node,)):  # the tie-breaker's last choice was this node
+                self.context.send(CRMD, ArbiterChoice(view=message.view, is_chosen=True))
         else:
             self.context.log("warning", f"ignoring a request for quorum from {sender}: not permitted")
 

@@ -71,8 +71,9 @@ class TwoNode:
     The last man standing has the newest CIB, so after a start it need not meet its peer. But the peer must be down,
     because an operator may have let it go on meanwhile. Without fencing, the crmd waives that proof.
 
-    With a tie-breaker, its grant is required instead of fencing. The peer that was fenced or left may have held the
-    grant, and acknowledged changes alone.
+    With a tie-breaker, any other node needs its grant instead of fencing. The peer that was fenced or left may have
+    held the grant, and acknowledged changes alone. A grant does not replace the last man's proof, because an operator
+    can let the peer go on without one.
     """
 
     name = "two-node"
@@ -85,7 +86,7 @@ class TwoNode:
         if len(members) == 2:
             return True
         if facts.last_man:
-            return self._has_tie_breaker or not facts.needs_proof or facts.others_ended
+            return not facts.needs_proof or facts.others_ended
         return not self._has_tie_breaker and facts.complete and facts.others_ended
 
     def tied(self, members: Collection[str]) -> bool:

@@ -16,8 +16,9 @@ view's CIB. There are two kinds of arbiter:
   reaches that host.
 
 A node that has booted has no base. With the option fence-absent-peer, one of two nodes asks a register with the last
-view whose CIB it has had. It loses if its peer has been granted quorum since, because that peer keeps quorum through a
-reboot, and fencing it would not help. If it wins, a new era begins, as its own disk may have failed in that view.
+view whose CIB it has had. It loses if its peer has been granted quorum since, because that peer may go on after a
+reboot without asking. If it wins, a new era begins, as its own disk may have failed in that view. The node that ran
+last never asks after its start: it needs proof that its peer is down (`quorum.TwoNode`).
 
 Why at most one half has quorum
 
@@ -350,6 +351,7 @@ class TieBreaker:
             and self.context.quorum.tied(group)
             and all(self._preserves_tie(change, group) for change in self.context.pending_changes(group))
             and not self.context.quorate_alone(group)
+            and not self.context.needs_proof(group)
         )
 
     def _preserves_tie(self, change: Change, group: tuple[str, ...]) -> bool:

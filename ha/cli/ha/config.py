@@ -8,11 +8,11 @@ import click
 from ha.cli.ha.config_edit import edit
 from ha.cli.ha.config_export import export, schema
 from ha.cli.ha.config_history import diff, history, restore
+from ha.cli.ha.config_suggestions import suggestions
 from ha.cli.ha.conventions import examples, output_option, root_option
 from ha.cli.ha.convert import convert
 from ha.cli.render.terminal import Styled, line, print_json
 from ha.client.check import examine
-from ha.client.drill.suggestion import suggestions
 from ha.client.exit_codes import Exit
 from ha.root import Root
 

@@ -55,8 +55,8 @@ def go_on_without(names: tuple[str, ...], mode: Mode, root: Root) -> None:
     started while they cannot reach the others: both sides could run the same resources. Changes of the configuration
     that only they had are lost.
 
-    In a cluster of two nodes without a tie-breaker, the lost node stays listed and joins when it is started. Otherwise
-    each NODE is deleted, and a repaired or new machine comes in by `ha node add`.
+    In a cluster of two nodes, the lost node stays listed and joins when it is started, if there is no tie-breaker or
+    this node ran last. Otherwise each NODE is deleted, and a repaired or new machine comes in by `ha node add`.
 
     On corosync, the nodes stay listed. If corosync itself has no quorum, the command names the step that gives it.
     """

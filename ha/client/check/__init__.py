@@ -137,7 +137,8 @@ def _ordinary_findings(root: Root, catalog: Catalog) -> tuple[HaCf | None, Clust
             data = read_cib(root, "ha")
             cluster = view_of(data, int(time.time()))
             findings += cib_findings(root, data, cluster, catalog)
-            findings += power_off_findings(root, ha_cf, data, is_pair=two_nodes.is_pair(root, cluster))
+            is_pair = two_nodes.is_pair(root, cluster) or two_nodes.is_pair_with_arbiter(root, cluster)
+            findings += power_off_findings(root, ha_cf, data, is_pair=is_pair)
             findings += two_nodes.race_findings(root, ha_cf, cluster)
             if chosen_file() is None:
                 findings += [*remote_nodes.connection_findings(root, cluster), *dlm_findings(root, cluster)]

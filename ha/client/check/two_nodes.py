@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The checks for two nodes without a tie-breaker or quorum device."""
+"""Recognises the kinds of pair, and checks the fence race of one without a tie-breaker or quorum device."""
 
 from __future__ import annotations
 
@@ -24,17 +24,36 @@ from ha.stonith.msg import FenceEvent
 
 
 def is_pair(root: Root, cluster: Cluster) -> bool:
-    """Return False also for a CIB file, and if this node's settings have a mistake, which other checks report."""
-    nodes = _cluster_nodes(cluster)
-    if len(nodes) != 2 or chosen_file() is not None:
+    """Return True for two equal nodes without a tie-breaker or quorum device."""
+    if (settings := _settings_of_two(root, cluster)) is None:
         return False
+    ha_cf, has_rule = settings
+    return two_nodes.is_pair(_votes(ha_cf, cluster), has_two_node_rule=has_rule, has_tie_breaker=ha_cf.has_tie_breaker)
+
+
+def is_pair_with_arbiter(root: Root, cluster: Cluster) -> bool:
+    if (settings := _settings_of_two(root, cluster)) is None:
+        return False
+    ha_cf, _ = settings
+    return ha_cf.has_tie_breaker and list(_votes(ha_cf, cluster).values()) == [1, 1]
+
+
+def _settings_of_two(root: Root, cluster: Cluster) -> tuple[HaCf, bool] | None:
+    """Return the settings of one of two nodes, and whether its cluster layer has the two-node rule.
+
+    Return None also for a CIB file, and if the settings have a mistake, which other checks report.
+    """
+    if len(cluster_nodes(cluster)) != 2 or chosen_file() is not None:
+        return None
     try:
         ha_cf = node_config.load(root)
-        has_rule = ha_cf.cluster_layer != "corosync" or conf.load(root).two_node
+        return ha_cf, ha_cf.cluster_layer != "corosync" or conf.load(root).two_node
     except (HaCfError, ConfigError):
-        return False
-    votes = {name: ha_cf.weights.get(name, 1) for name in (*ha_cf.nodes, *nodes)}
-    return two_nodes.is_pair(votes, has_two_node_rule=has_rule, has_tie_breaker=ha_cf.has_tie_breaker)
+        return None
+
+
+def _votes(ha_cf: HaCf, cluster: Cluster) -> dict[str, int]:
+    return {name: ha_cf.weights.get(name, 1) for name in (*ha_cf.nodes, *cluster_nodes(cluster))}
 
 
 def race_findings(root: Root, ha_cf: HaCf | None, cluster: Cluster) -> Iterator[Problem]:
@@ -50,7 +69,7 @@ def race_findings(root: Root, ha_cf: HaCf | None, cluster: Cluster) -> Iterator[
 
 def slow_fencing(cluster: Cluster, events: Sequence[FenceEvent], deadtime_ms: int) -> Iterator[Problem]:
     """Yield a warning if only the race delay decides a fence race, and a device has needed longer than that."""
-    nodes, fencer = _cluster_nodes(cluster), Fencer(cluster.document.root, cluster.now)
+    nodes, fencer = cluster_nodes(cluster), Fencer(cluster.document.root, cluster.now)
     devices = {node: fencer.devices_for(node) for node in nodes}
     times = [
         (each.exec_ms - max(_agent_delay_ms(device, each.target) for device in used), each.device)
@@ -79,7 +98,7 @@ def _agent_delay_ms(device: Device, target: str) -> int:
     return device.fixed_delay_ms(target) - device.delay_base_ms(target)
 
 
-def _cluster_nodes(cluster: Cluster) -> list[str]:
+def cluster_nodes(cluster: Cluster) -> list[str]:
     return sorted(node_key(node.name) for node in cluster.nodes if not node.is_remote_kind)
 
 

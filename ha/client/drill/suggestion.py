@@ -4,22 +4,15 @@
 from __future__ import annotations
 
 from ha.cib.language.options import ClusterOptions
-from ha.client.drill.running import current_view
-from ha.client.errors import ClientError
 from ha.client.problems import Problem, warning
-from ha.rmd.io.mode import haresources_mode
-from ha.root import Root
+from ha.pe.model.cluster import Cluster
 
 OPTION = ClusterOptions.resource_drill_interval_ms.name
 
 
-def suggestions(root: Root) -> list[Problem]:
+def drill_suggestions(cluster: Cluster) -> list[Problem]:
     """Return the suggestion, if it applies. The value 0 shows that the operator does not want the drill."""
-    try:
-        cluster = None if haresources_mode(root) else current_view(root)
-    except ClientError:  # the configuration check reports why the CIB cannot be read
-        return []
-    if cluster is None or sum(not node.is_remote_kind for node in cluster.nodes) < 2:
+    if sum(not node.is_remote_kind for node in cluster.nodes) < 2:
         return []
     if any(each.get("name") == OPTION for each in cluster.document.root.iterfind("configuration/crm_config/*/nvpair")):
         return []

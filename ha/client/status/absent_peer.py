@@ -15,14 +15,19 @@ from ha.pe.model.cluster import Cluster
 OPTION = ClusterOptions.fence_absent_peer.name
 
 
-def waiting_for_proof(cluster: Cluster, missing_proof: Mapping[str, str]) -> Problem | None:
+def waiting_for_proof(cluster: Cluster, missing_proof: Mapping[str, str], *, has_arbiter: bool) -> Problem | None:
     """Return the problem of a node that ran last and does not know whether its peer is off, or None for any other."""
     if not cluster.fencing_enabled or cluster.no_quorum_policy == "ignore":
         return None
     for peer, reason in missing_proof.items():
         if (node := cluster.node(peer)) is not None and node.unclean:
             text = f"there is no quorum: this node waits for {peer}, which may have gone on while this node was stopped"
-            return error("no-quorum", (), f"{text}; {reason}" if reason else text, _remedy(peer))
+            remedy = _remedy(peer)
+            if has_arbiter and cluster.options.fence_absent_peer:
+                text += f"; with {OPTION} it goes on once a fence device has fenced {peer}: a watchdog does not count"
+            elif has_arbiter:
+                remedy += f"; to let a fence device fence it next time, run with quorum: ha option set {OPTION}=true"
+            return error("no-quorum", (), f"{text}; {reason}" if reason else text, remedy)
     return None
 
 

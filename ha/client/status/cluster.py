@@ -24,15 +24,17 @@ def cluster_problems(
     peer: UnfencedPeer | None = None, missing_proof: Mapping[str, str] | None = None,
 ) -> Iterator[Problem]:  # fmt: skip
     """Yield the problems that concern every resource."""
+    has_arbiter = has_tie_breaker or (corosync is not None and corosync.has_third_vote)
     if cluster.dc is None:
         remedy = "an election takes a few seconds; if it takes longer, see: ha log show"
         yield error("no-dc", (), "there is no DC, so no resource is started or stopped", remedy)
     if peer is not None:
         yield from survivor_problems(cluster, peer)
     elif not cluster.quorate:
-        yield waiting_for_proof(cluster, missing_proof or {}) or _no_quorum(cluster, corosync, has_tie_breaker)
+        lacks_votes = corosync is not None and corosync.lacks_votes  # then proof alone would not give quorum
+        waiting = None if lacks_votes else waiting_for_proof(cluster, missing_proof or {}, has_arbiter=has_arbiter)
+        yield waiting or _no_quorum(cluster, corosync, has_tie_breaker)
     if cluster.nodes or cluster.resources:  # an empty CIB gives way to the cluster's when the node joins
-        has_arbiter = has_tie_breaker or (corosync is not None and corosync.has_third_vote)
         arbiter = "a tie_breaker" if corosync is None else "a quorum device"
         yield from _fencing_problems(cluster, "" if has_arbiter else arbiter)
     if cluster.in_maintenance and restore_maintenance.backup_id_in(cluster.document.root):

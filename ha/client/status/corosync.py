@@ -24,7 +24,12 @@ class Corosync(Struct, frozen=True):
 
     @property
     def has_third_vote(self) -> bool:
-        return self.ring is not None and self.ring.expected_votes > 2
+        """A corosync that has started alone may not count the device's vote among the expected ones."""
+        return self.ring is not None and (self.ring.expected_votes > 2 or self.ring.has_device_vote)
+
+    @property
+    def lacks_votes(self) -> bool:
+        return self.ring is not None and self.ring.total_votes < self.ring.quorum
 
     @property
     def is_chosen_by_device(self) -> bool:
@@ -62,7 +67,7 @@ def missing_quorum(corosync: Corosync) -> tuple[str, str]:
         return f"corosync has quorum, but {ring.withheld}", remedy
     if ring.quorate or not absent:
         return "" if ring.quorate else _votes(ring), remedy
-    unblock = f"corosync-quorumtool -e {ring.total_votes}" if ring.total_votes < ring.quorum else "pcs quorum unblock"
+    unblock = f"corosync-quorumtool -e {ring.total_votes}" if corosync.lacks_votes else "pcs quorum unblock"
     last_resort = f"{unblock}, then: ha membership go-on-without {' '.join(absent)}"
     return _votes(ring), f"{remedy}; if the missing nodes are permanently off: {last_resort}"
 

@@ -27,12 +27,14 @@ class AbsentPeer:
         """Send the choice if it has changed.
 
         A peer whose corosync is in the ring gives it quorum without the device, and is only waiting to be started.
+        Only the node that ran last fences such a peer, because it has the newest CIB.
         """
         if self._sent is None:
             return
         view = self._views.announced
         is_waiting = view is not None and view.id == self._sent.view and not view.quorate and agreement.is_settled
-        is_chosen = is_waiting and bool(ring.verdict) and ring.settings.device is not None and len(ring.names()) == 1
+        may_go_on = len(ring.names()) == 1 or (view is not None and view.needs_proof)
+        is_chosen = is_waiting and bool(ring.verdict) and ring.settings.device is not None and may_go_on
         if is_chosen != self._sent.is_chosen:
             self._sent = ArbiterChoice(view=self._sent.view, is_chosen=is_chosen)
             self._context.send(Local("crmd"), self._sent)

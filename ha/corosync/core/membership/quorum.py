@@ -8,7 +8,7 @@ Rule. Members have quorum if corosync gives their ring quorum, and they hold
 
 * more than half of the votes, so that one of them has every acknowledged change, or
 * exactly half, and are known to have the latest CIB. With `two_node`, the peer must also be known to be down.
-  So must the peer of a node that ran last and has started alone, unless there is a quorum device or no fencing.
+  So must the peer of a node that ran last and has started alone, even with a quorum device, unless fencing is off.
 
 Fewer votes never give quorum, whatever a quorum device, `last_man_standing` or lowered expected votes make corosync
 report, until an operator forces it.
@@ -37,7 +37,7 @@ def were_last_quorum(standings: Mapping[str, Standing]) -> bool:
 
 
 def survives_peer(standings: Mapping[str, Standing], votes: Mapping[str, int]) -> bool:
-    """Return True if one node of two may go on alone under `two_node`, where its peer has corosync's quorum too."""
+    """Return True if one node of two may go on alone although its peer may have corosync's quorum too."""
     ((node, standing),) = standings.items()
     is_peer_down = votes.keys() - {node} <= set(standing.down)
     facts = Facts(standing.complete, were_last_quorum(standings), is_peer_down, standing.needs_proof)

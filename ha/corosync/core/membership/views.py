@@ -49,7 +49,7 @@ class Views:
             last_quorum=state.last_quorum,
             down=tuple(sorted(node for node, ended in state.ended.items() if ended.life == state.known.get(node, ""))),
             without=tuple(sorted({*state.without, *self.forced})),
-            needs_proof=state.needs_proof and state.last_quorum == (self._context.node,) and settings.device is None,
+            needs_proof=state.needs_proof and state.last_quorum == (self._context.node,),
         )
 
     # The CIB ---------------------------------------------------------------------------------------------------------

@@ -51,7 +51,7 @@ class Standing(Struct, frozen=True):
     without: tuple[str, ...] = ()
     """The nodes that an operator has declared to be off."""
     needs_proof: bool = False
-    """Without a quorum device: `last_quorum` is this node alone, and dates from before its start."""
+    """`last_quorum` is this node alone, and dates from before its start."""
 
 
 class Report(Struct, frozen=True, kw_only=True, tag=True):

@@ -10,6 +10,8 @@ Rules.
   each other at every boot.
 * On corosync, ccm replies whether it does. The DC then fences the peer (`fencing`), and only then forces quorum.
 * On the built-in layer, the tie-breaker's grant gives quorum at once, and the scheduler fences the peer.
+* The node that ran last has no quorum before the fencing on either layer (`proof`), so it cannot count on the watchdog
+  of a peer that may have quorum. ccm replies that it is chosen, and the fencing gives it quorum without forcing.
 * A node that starts alone does not trust a CIB that shows its peer as down, even if it has quorum. The peer may have
   gone on by these rules since, and may be running the resources.
 """
@@ -66,7 +68,9 @@ class AbsentPeer:
         if self._asked_in != view.id:
             self._asked_in = view.id
             self._context.send_to_worker("ccm", FencesAbsentPeer(view=view.id))
-        elif self._membership.is_chosen_by_arbiter and peer in self._confirmations.fenced and not self._has_forced:
+            return
+        needs_forcing = not (view.needs_proof or self._has_forced)
+        if needs_forcing and self._membership.is_chosen_by_arbiter and peer in self._confirmations.fenced:
             self._has_forced = True
             self._context.send_to_worker("ccm", GoOnWithout(nodes=(peer,)))
 

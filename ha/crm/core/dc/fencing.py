@@ -90,6 +90,9 @@ class Fencing:
         self._causes, self._has_exhausted_attempts = causes, False
 
     def on_request(self, action: RequestAction) -> None:
+        if self._membership.is_deleted and node_key(action.node) in self._membership.nodes:
+            self._finish(action, False, "this node was deleted from the cluster")  # it could start nothing afterwards
+            return
         word = action.meta.get("stonith_action", "reboot")
         kind: FenceAction = "on" if word == "on" else "off" if word in ("off", "poweroff") else "reboot"
         delay_ms = int(action.meta.get("priority-fencing-delay", "0")) * 1000
@@ -100,6 +103,8 @@ class Fencing:
         delay_ms: int = 0, race_delay_ms: int = 0, *, wins_race: bool = False,
     ) -> None:  # fmt: skip
         """Send a request to stonithd. If an equal one is pending, its result answers this one too."""
+        if kind == "reboot" and self._may_be_own_cluster(target):
+            kind = "off"
         for pending in self.requests.values():
             if (pending.message.target, pending.message.action) == (target, kind) and self._is_for_session(pending):
                 pending.action = action or pending.action
@@ -114,6 +119,15 @@ class Fencing:
         self._timeline.on_fencing(target, kind)
         self._context.log("warning", f"fencing {target} ({kind})" + (f": {cause}" if cause else ""))
         self._context.send_to_worker("stonithd", message)
+
+    def _may_be_own_cluster(self, node: str) -> bool:
+        """Return True for a peer that may have deleted this node, and would then start the resources after a reboot.
+
+        On the built-in layer with a tie-breaker, that is how an operator lets it go on (`ha.ccm.core.forced_quorum`).
+        """
+        settings, view = self._context.settings, self._membership.required_view()
+        is_awaited = view.needs_proof and node_key(node) in view.votes.keys() - view.names()
+        return is_awaited and settings.has_tie_breaker and settings.layer != "corosync"
 
     def _remote_target(self, node: str) -> RemoteTarget | None:
         """Describe a node of the scheduler that is not a cluster node, and so is a remote one."""

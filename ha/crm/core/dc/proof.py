@@ -2,7 +2,8 @@
 """One of two nodes that ran last and has started alone needs proof that its peer is down.
 
 Problem. While this node was stopped, an operator may have let the peer go on. If the network is broken, nothing on this
-node shows that: its disk says that it ran last, and its CIB that the peer is down.
+node shows that: its disk says that it ran last, and its CIB that the peer is down. Nor does the vote of a
+tie-breaker or quorum device, which the operator can overrule.
 
 Rules. ccm gives such a node no quorum, and marks its view with `needs_proof`.
 
@@ -10,7 +11,8 @@ Rules. ccm gives such a node no quorum, and marks its view with `needs_proof`.
   node that has run alone under that policy without quorum, of which ccm knows nothing.
 * Any fencing or confirmation of the peer is proof, and gives quorum.
 * The DC has the peer fenced only if its devices report it as off (`ha.stonith.core.absent_peer`). It repeats that
-  request, because a device may be starting too, or be behind the same broken network.
+  request, because a device may be starting too, or be behind the same broken network. With an arbiter, the option
+  fence-absent-peer also fences a peer that is on (`absent_peer`).
 * Without fencing there is no proof to wait for. ccm does not read the CIB, so the DC reports that.
 """
 
@@ -51,7 +53,8 @@ class Proof:
     def _unmet_peer(self) -> str:
         """Return the peer if this node has not met it since its start, and would run resources without quorum."""
         view = self._membership.required_view()
-        if view.quorate or not self._membership.is_pair or self._configuration.current.no_quorum_policy != "ignore":
+        is_pair = self._membership.is_pair or (len(view.votes) == 2 and self._context.settings.has_tie_breaker)
+        if view.quorate or not is_pair or self._configuration.current.no_quorum_policy != "ignore":
             return ""
         absent = view.votes.keys() - view.names() - self._confirmations.fenced
         return next(filter(self._cold_start.has_never_met, absent), "")

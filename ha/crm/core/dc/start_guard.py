@@ -9,6 +9,8 @@
   itself or on a remote node.
 * Without fencing, an action is recorded first, but only in memory if most disks have failed. So after a cold start, a
   node that is in its takeover grace may also be running anything.
+* With no-quorum-policy=ignore, a node that was deleted in its absence acts on its old CIB, which may show the nodes
+  that have gone on as down.
 * A node may lack the sbd daemon that its fence device needs (`member.sbd_guard`).
 * A node that starts in standby may be online in the CIB until that is written (`member.start_state`).
 """
@@ -75,6 +77,8 @@ class StartGuard:
         name = request.resource["id"]
         if request.task not in ("start", "promote") or request.resource.get("class") == "stonith":
             return ""
+        if self._membership.is_deleted and self._configuration.current.stonith_enabled:
+            return "this node was deleted from the cluster"
         if self._may_run_on_lost_node(request.task, name):
             return "there is no quorum, and it may be active on a lost node"
         if self._awaits_standby(request.node):

@@ -53,6 +53,11 @@ class Membership:
         return tuple(self.view.votes) if self.view is not None and self.view.votes else self._context.settings.nodes
 
     @property
+    def is_deleted(self) -> bool:
+        """True if the node list lacks this node, so that the cluster neither counts nor fences it."""
+        return self._context.node not in self.nodes
+
+    @property
     def is_pair(self) -> bool:
         settings, votes = self._context.settings, self.required_view().votes
         return is_pair(votes, has_two_node_rule=settings.has_two_node_rule, has_tie_breaker=settings.has_tie_breaker)
