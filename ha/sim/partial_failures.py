@@ -44,7 +44,7 @@ class PartialFailures(Swarm):
 
     def prepare(self) -> None:
         self.world.watch(disk_checks.ClockSetter(self.world))
-        if self.plan.pair is None or self.plan.pair.policy != "ignore":
+        if self.plan.pair is None or not self.plan.pair.may_fence_quorate_peer:
             self.world.watch(MajorityIsSpared(self.world))
         super().prepare()
         if self.configuration:

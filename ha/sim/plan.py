@@ -37,7 +37,7 @@ from ha.sim.faults import (
     break_agent,
     break_stop,
 )
-from ha.sim.pairs.setup import Pair, draw_pair
+from ha.sim.pairs.setup import Pair, draw_pair, draw_pair_with_arbiter
 from ha.sim.remote import faults as remote_faults
 
 MAX_NODES = 5
@@ -129,6 +129,9 @@ PAIR_SEEDS = 18_000_000
 """From this seed on, there are two nodes, with every kind of fencing or none (`ha.sim.pairs`)."""
 TICKET, TICKETED = "main", "app"
 """A ticket, and the resource that needs it."""
+
+ARBITER_SEEDS = 19_000_000
+"""From this seed on, a node of a pair with an arbiter boots out of its peer's reach (`ha.sim.pairs.repaired_node`)."""
 
 MIN_FAULTS, MAX_FAULTS = 5, 18
 
@@ -352,6 +355,8 @@ def plan(seed: int, layer: str = "heartbeat") -> Plan:
 
 def _drawn(seed: int) -> Plan:
     chance = Random(f"{seed}/plan")
+    if seed >= ARBITER_SEEDS:
+        return _with_repaired_node(chance)
     if seed >= PAIR_SEEDS:
         return _of_two_nodes(chance)
     if seed >= PARTIAL_SEEDS:
@@ -407,6 +412,28 @@ def _drawn(seed: int) -> Plan:
         older=chance.randrange(1, nodes + 1) if chance.random() < OLDER_SHARE else 0,
         tie_breaker=chance.choice(TIE_BREAKER_CHOICES) if nodes % 2 == 0 and seed % 7 in TIE_BREAKER_SEEDS else "",
         detector="adaptive" if seed % 11 in ADAPTIVE_SEEDS else "fixed",
+    )
+
+
+def _with_repaired_node(chance: Random) -> Plan:
+    pair = draw_pair_with_arbiter(chance)
+    detects_power_off = pair.has_only_power and not pair.levels and chance.random() < 0.3
+    return Plan(
+        nodes=2,
+        pair=pair,
+        fencing=bool(pair.device),
+        device=pair.device,
+        fails_partly=True,
+        profile="repaired",
+        faults=1,
+        drift_ppm=tuple(chance.choice((0, chance.randrange(-200, 200))) for _ in range(2)),
+        deadtime_s=6 if detects_power_off else chance.choice((1, 3)),
+        detects_power_off=detects_power_off,
+        watchdog_ms=PARTIAL_WATCHDOG_MS * pair.has_watchdogs,
+        watchdogs_fence=True,
+        tie_breaker=chance.choice(("register", "register", "ping")),
+        promotions=chance.random() < 0.5,
+        variations=(STICKY, *pair.lines),
     )
 
 

@@ -7,7 +7,7 @@ import re
 
 from msgspec.structs import replace
 
-from ha.ccm.msg import MembershipEvent, View
+from ha.ccm.msg import FencingDisabled, MembershipEvent, View
 from ha.cib.language.survivor import ATTRIBUTE, PENDING, PROMOTED
 from ha.cib.msg import Write, Written
 from ha.machine import Client, Local, Received, Reply, Send
@@ -83,6 +83,18 @@ class ConfidentLastRunner(Planted):
         return effects
 
 
+class TrustedArbiter(Planted):
+    """Gives quorum to the node that ran last without any proof, if the pair has a tie-breaker."""
+
+    worker = "ccm"
+
+    def filter_effects(self, event, effects, now):
+        context = self.inner.context
+        if context.has_tie_breaker and context.state.needs_proof:
+            return effects + self.inner.step(Received(Local("crmd"), FencingDisabled()), now)
+        return effects
+
+
 class HastyCib(Planted):
     """Acknowledges a change at once while it is a survivor, instead of after the fencing."""
 
@@ -119,6 +131,7 @@ PLANTS = (
     Plant("a survivor that keeps a revoked ticket", ClingingCib, STOPS, likely=18_000_036),
     Plant("a takeover after a failed fencing", CredulousStonith, PROOF, likely=18_000_017),
     Plant("a last runner that starts alone", ConfidentLastRunner, PROOF, likely=18_000_040),
+    Plant("a last runner that trusts its arbiter", TrustedArbiter, "single DC", likely=19_000_000),
     Plant("a race delay of 10 s", PatientStonith, RACE, likely=18_000_012),
     Plant("a change acknowledged before the fencing", HastyCib, "durable configuration", likely=18_000_017),
 )

@@ -12,6 +12,7 @@ import pytest
 
 from ha.sim.__main__ import run_seed
 from ha.sim.plan import (
+    ARBITER_SEEDS,
     BLOCKING_SEEDS,
     GIVING_UP_SEEDS,
     LONG_PARTITION_SEEDS,
@@ -41,6 +42,7 @@ LATER_KINDS = (
     POWER_OFF_SEEDS,
     PARTIAL_SEEDS,
     PAIR_SEEDS,
+    ARBITER_SEEDS,
 )
 
 FOUND = (

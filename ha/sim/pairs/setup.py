@@ -7,6 +7,7 @@ from random import Random
 from typing import Literal
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ha.sim.adapters.stonith import AGENT, STORAGE_AGENT
 from ha.sim.fencing_faults import DEVICE, SPARE
@@ -36,6 +37,7 @@ class Pair(Struct, frozen=True):
     """The fencing levels of both nodes, if there is a second power switch."""
     delay: Literal["", "fixed", "for n1", "random", "priority"] = ""
     delay_s: int = 0
+    fences_absent_peer: bool = False
 
     @property
     def device(self) -> str:
@@ -54,6 +56,10 @@ class Pair(Struct, frozen=True):
     @property
     def may_run_twice(self) -> bool:
         return self.means == "none" and self.policy == "ignore"
+
+    @property
+    def may_fence_quorate_peer(self) -> bool:
+        return self.policy == "ignore" or self.fences_absent_peer
 
     @property
     def needs_proof(self) -> bool:
@@ -89,6 +95,8 @@ class Pair(Struct, frozen=True):
         if self.means == "power or storage":
             lines += [f"primitive {SPARE} stonith:{STORAGE}", f"fencing_topology n1: {DEVICE} {SPARE}"]
             lines.append(f"fencing_topology n2: {DEVICE}")
+        if self.fences_absent_peer:
+            lines.append("property fence-absent-peer=true")
         if self.levels:
             lines.append(f"primitive {SPARE} stonith:{AGENT}")
             lines += [f"fencing_topology {node}: {self.levels}" for node in NODES]
@@ -107,3 +115,11 @@ def draw_pair(chance: Random) -> Pair:
         delay="" if means in ("watchdog", "none") else chance.choice(("", "", "fixed", "for n1", "random", "priority")),
         delay_s=chance.randrange(2, 12),
     )
+
+
+def draw_pair_with_arbiter(chance: Random) -> Pair:
+    """Draw a pair with fencing and an arbiter. A storage fence would leave a peer that has gone on with its quorum."""
+    pair = draw_pair(chance)
+    while pair.means == "none":
+        pair = draw_pair(chance)
+    return replace(pair, has_tie_breaker=True, fences_absent_peer=pair.means != "storage" and chance.random() < 0.35)

@@ -3,6 +3,7 @@
 
 all        those of `ha.sim.partial_failures` overlap, and a node is often lost together with its fence device
 outages    the converged pair loses a node, and the other is checked closely (`ha.sim.pairs.outages`)
+repaired   the node that ran last boots out of its peer's reach, with an arbiter (`ha.sim.pairs.repaired_node`)
 """
 
 from __future__ import annotations
@@ -16,6 +17,7 @@ from ha.sim.guarantees import SingleInstance
 from ha.sim.node import Node
 from ha.sim.pairs.guarantees import TakeoverNeedsProof, peer_of
 from ha.sim.pairs.outages import Outage, ticket_write
+from ha.sim.pairs.repaired_node import RepairedNode
 from ha.sim.pairs.setup import NODES, SBD_DISK, Pair
 from ha.sim.partial_failures import PartialFailures
 from ha.sim.plan import TICKET
@@ -46,7 +48,7 @@ class Pairs(PartialFailures):
 
     def prepare(self) -> None:
         self._watcher(SingleInstance).armed = not self._pair.may_run_twice
-        self._proofs = TakeoverNeedsProof(self.world, has_fencing=self.plan.fencing)
+        self._proofs = TakeoverNeedsProof(self.world, has_fencing=self._pair.means != "none")
         if self._pair.needs_proof:
             self.world.watch(self._proofs)
         if self._pair.means == "sbd":
@@ -61,6 +63,10 @@ class Pairs(PartialFailures):
         self.world.watch(targeted_faults.NoSpinning(), *constraints_of(self.plan, self.context))
         for node in self.world.nodes.values():
             node.boot_us = chance.randrange(*BOOT_US)
+        if self.plan.profile == "repaired":
+            RepairedNode(self.context, self.plan, self._proofs, self._confirm).run()
+            self._recover()
+            return
         for _ in range(self.plan.faults):
             if self._pair.has_only_power and self._pair.needs_proof and chance.random() < LAST_RUNNER_SHARE:
                 self._boot_last_runner()
