@@ -170,29 +170,21 @@ def test_the_peer_waits_until_the_last_man_standing_can_write(layer):
     assert len(site.view("n1").members) == 2 and site.events == []
 
 
-def test_a_last_man_that_admitted_its_peer_anyway_would_run_the_service_twice():
-    """Without a tie-breaker, it would wait for proof that its peer is down."""
-    site = meet_last_man_with_failed_disk("heartbeat", CcmTrustsMemory, tie_breaker="register")
-    site.cut("n1", "n2")
-    site.power_off("n2")
-    site.run(15)
-    site.repair()
-    site.start(["n2"])
-    with pytest.raises(Violation, match="single"):
-        site.run(30)
-
-
-def test_on_corosync_such_a_last_man_would_start_without_a_change():
-    """Without a quorum device, corosync's wait_for_all keeps it from starting."""
-    site = meet_last_man_with_failed_disk("corosync", CcmTrustsMemory, qdevice="yes")
+@pytest.mark.parametrize(
+    ("layer", "arbiter"), [("heartbeat", {"tie_breaker": "register"}), ("corosync", {"qdevice": "yes"})]
+)
+def test_a_last_man_that_admitted_its_peer_anyway_would_start_without_a_change(layer, arbiter):
+    site = meet_last_man_with_failed_disk(layer, CcmTrustsMemory, **arbiter)
     site.power_off("n2")
     site.run(15)
     assert site.change("n1") == "committed"
     site.power_off("n1")
     site.repair()
     site.start(["n2"])
+    site.run(15)
     with pytest.raises(Violation, match="durable configuration"):
-        site.run(30)
+        site.fence("n1", "n2")
+        site.run(15)
 
 
 @on_both_layers
