@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections import deque
 
 from msgspec import Struct, field
+from msgspec.structs import replace
 
 from ha.lrm.model import codes
 from ha.lrm.model.peers import CONNECTD, STONITHD
@@ -316,12 +317,11 @@ class ResourceQueue(Struct, eq=False):
         """Return the last one-shot result, the last failure and the last result of each recurring operation, by call
         id.
         """
-        known = [self.last, self.last_failure, *(recurring.last for recurring in self.recurring.values())]
-        distinct: list[OperationResult] = []
-        for result in known:
-            if result is not None and result not in distinct:
-                distinct.append(result)
-        return sorted(distinct, key=lambda result: (result.call_id, result.operation, result.interval_ms))
+        current = [self.last, *(recurring.last for recurring in self.recurring.values())]
+        results = [result for result in current if result is not None]
+        if self.last_failure is not None and self.last_failure not in results:
+            results.insert(0, replace(self.last_failure, is_past=True))
+        return sorted(results, key=lambda result: (result.call_id, result.operation, result.interval_ms))
 
     def newest_change_s(self) -> int:
         """Return the latest `last_rc_change_s` of the resource's results, or 0 if it has none."""

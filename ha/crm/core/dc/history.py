@@ -33,6 +33,7 @@ from ha.crm.model.history import (
     lock_after,
     pending_entry,
 )
+from ha.crm.model.old_failures import is_outdated, was_cleared
 from ha.crm.model.status import ResourceRecord, Status
 from ha.crm.msg import AgentTraits
 from ha.lrm.msg import OperationResult, RunOperation
@@ -66,6 +67,8 @@ class HistoryRecorder:
                 return False
             self._copy.mark_unknown(node, result.resource)  # it may be active; a probe will find out
             return True
+        if is_failure(result) and result.call_id and is_outdated(self._copy.find(node, name), result):
+            return False
         is_new = False
         new_entries = entries(result, node, metadata)
         if new_entries and result.operation == "stop":
@@ -270,9 +273,12 @@ class HistoryRecorder:
         for result in sorted(results, key=lambda each: each.call_id):
             name, new_entries = result.resource.id, entries(result, node)
             if new_entries and is_failure(result) and not _has_entry(stored.get(name), new_entries[0]):
-                if _was_cleared(stored.get(name), result):
+                if _has_entry(stored.get(name), new_entries[-1]):
+                    del new_entries[0]  # it was cleared as a failure, and stays only as the last operation
+                elif was_cleared(stored.get(name), result) or is_outdated(stored.get(name), result):
                     continue
-                new_failures.append(result)
+                else:
+                    new_failures.append(result)
             resources[name] = result.resource
             wanted.setdefault(name, {}).update({entry["id"]: entry for entry in new_entries})
         number = max((int(entry["call-id"]) for each in wanted.values() for entry in each.values()), default=0)
@@ -358,16 +364,6 @@ def _has_entry(record: ResourceRecord | None, entry: dict[str, str]) -> bool:
     if stored is None or any(stored.get(name) != entry[name] for name in ("call-id", "transition-magic")):
         return False
     return changed_s(stored) >= changed_s(entry)
-
-
-def _was_cleared(record: ResourceRecord | None, failure: OperationResult) -> bool:
-    """Return True if the CIB has a later operation but not this failure, which has then expired or been cleared."""
-    return record is not None and any(
-        call_id(entry) > failure.call_id
-        and changed_s(entry) >= failure.last_rc_change_s
-        and (entry.get("interval"), entry.get("op-status")) == ("0", "0")
-        for entry in record.operations.values()
-    )
 
 
 def _keep_reported_failure(stored: dict[str, dict[str, str]], wanted: dict[str, dict[str, str]], entry_id: str) -> None:

@@ -22,6 +22,7 @@ from ha.crm.core.dc.pending_actions import PendingActions
 from ha.crm.core.dc.status_writer import StatusWriter
 from ha.crm.core.member.context import Context
 from ha.crm.model.history import call_id, changed_s, entries, last_operation, leaves_active
+from ha.crm.model.old_failures import was_cleared
 from ha.crm.model.status import ResourceRecord
 from ha.crm.msg import AgentTraits
 from ha.lrm.msg import OperationResult
@@ -83,7 +84,8 @@ class RemoteRecorder:
         results = sorted(history.results, key=lambda each: each.call_id)
         last = {each.resource.id: each for each in results if not each.interval_ms and entries(each, node)}
         current = (each for each in results if each.interval_ms or each is last.get(each.resource.id))
-        new = [each for each in current if self.record_result(each)]
+        uncleared = [each for each in current if not was_cleared(status.find(node, each.resource.id), each)]
+        new = [each for each in uncleared if self.record_result(each)]
         running = {operation.user_data for operation in history.running}
         known = running | {each.user_data for each in results}
         for name, record in status.nodes[node].resources.items():

@@ -120,8 +120,13 @@ class Executor:
         self.connections = History(results=results, running=[]).active() | (self.connections & set(history.doubtful))
 
     def on_history(self, results: list[OperationResult], *, goes_to_dc: bool) -> None:
-        """Report the results that were missed while a worker was disconnected, unless the DC gets them all."""
+        """Report the results that were missed while a worker was disconnected, unless the DC gets them all.
+
+        A past failure is never reported, because the DC would record it over the results that have followed it.
+        """
         for result in results:
+            if result.is_past:
+                continue
             if goes_to_dc:
                 self._remember(result)
             elif not self._is_known(result):

@@ -43,6 +43,11 @@ class Join:
         self._ignores_until: Instant = 0
         self._ignore_ms = FIRST_WAIT_MS
 
+    @property
+    def will_send_history(self) -> bool:
+        """True if a DC has asked for the whole history, or will do so because this crmd has not joined one yet."""
+        return self.owes_history or self._confirmed_in is None
+
     def on_ack(self, ack: JoinAck, *, is_leaving: bool) -> None:
         """Fetch the history. A repeated JoinAck is ignored while the answer, which can be large, may be on its way."""
         if (ack.view, ack.term) != self._asked_in:

@@ -237,7 +237,7 @@ class Member:
         Missed results are reported first, so that the DC knows them before this node leaves or confirms its join.
         """
         history = without_validations(history)
-        self.executor.on_history(history.results, goes_to_dc=self.join.owes_history)
+        self.executor.on_history(history.results, goes_to_dc=self.join.will_send_history)
         self.executor.read_connections(history)
         self._review_precedence()
         self.shutdown.on_history(history, is_transition_running=is_transition_running)

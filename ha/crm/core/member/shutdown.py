@@ -161,7 +161,7 @@ class Shutdown:
         self._permission = None
         active = history.active()
         unexpected = set() if permission.active is None else active - set(permission.active)
-        if results := [result for result in history.results if result.resource.id in unexpected]:
+        if results := [each for each in history.results if each.resource.id in unexpected and not each.is_past]:
             names = ", ".join(sorted({result.resource.id for result in results}))
             self._context.log("error", f"refusing the shutdown that DC {dc} allows: {names} is still active")
             for result in results:
