@@ -13,6 +13,7 @@ from ha.admin.kit import systemd
 from ha.admin.kit.peers import on_all
 from ha.admin.kit.programs import execute
 from ha.admin.kit.progress import wait_while
+from ha.attrd.model import STOPPING
 from ha.cib.language.ids import derive_id
 from ha.cib.language.node_names import node_key
 from ha.cib.language.xml_text import quoteattr
@@ -28,7 +29,6 @@ from ha.client.source.cib import connect
 from ha.client.source.cluster_layer import node_settings
 from ha.client.source.idle import Stalled, await_idle
 from ha.client.source.workers import ask, require_running_cluster
-from ha.client.status.own_standby import STOPPING
 from ha.heartbeat.msg import GetNodes, Nodes
 from ha.ipc.client import NotConnected, listens
 from ha.pe.view import is_there
@@ -230,7 +230,7 @@ def _shut_down(root: Root, names: list[str], timeout_s: float) -> None:
             for name in unrequested:
                 set_transient(root, name, "shutdown", str(int(time.time())))
             due_at = time.monotonic() + REPEAT_S
-        left = [each for each in read_cluster(root).nodes if node_key(each.name) in names and each.online]
+        left = [each for each in read_cluster(root).nodes if node_key(each.name) in names and is_there(each)]
         unrequested = [each.name for each in left if not each.shutdown]
         return ", ".join(each.name for each in left)
 

@@ -26,6 +26,8 @@ VALUE_LIMIT = 65_536
 REQUEST_ID_LIMIT = 4_096
 """The longest request id. It is limited because it is multicast with the value (`Entry.cause`)."""
 REMOTE_SETS_PATH = "/cib/status/node_state[@remote_node='true']/transient_attributes"
+STOPPING = "#stopping"
+"""The attribute by which `ha cluster stop --all` marks the transient standby of a node as its own."""
 UTILIZATION = "<utilization>"
 """The prefix of a utilization attribute's name in attrd's table. No valid name begins with it.
 

@@ -55,6 +55,8 @@ class SavedAttributes:
             and model.is_of_agents(key[1])
             and (message.all or model.is_promotion_of(key[1], message.resources))
         ]
+        if self._table.value((self._context.node, model.STOPPING)) is not None:
+            entries = [entry for entry in entries if entry.name != "standby"]  # it was set only for this stop
         self._context.emit(Persist(STORAGE_KEY, msgspec.json.encode(Saved(self._boot_id, entries))))
 
     def restore(self) -> None:

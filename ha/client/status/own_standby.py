@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
+from ha.attrd.model import STOPPING
 from ha.cib.language.node_names import node_key
 from ha.client.errors import ClientError
 from ha.client.forecast.record import SUSPENDED
@@ -15,8 +16,6 @@ from ha.client.source.roll_record import ATTRIBUTE, newest_record
 from ha.client.status.model import Finding
 from ha.pe.model.cluster import Cluster
 
-STOPPING = "#stopping"
-"""The transient attribute by which `ha cluster stop --all` marks the transient standby of a node as its own."""
 _TRANSIENT_STANDBY = "transient_attributes/instance_attributes/nvpair[@name='standby']"
 
 

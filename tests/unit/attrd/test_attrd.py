@@ -236,6 +236,18 @@ def test_attributes_survive_a_shutdown_that_leaves_resources_running() -> None:
     assert back(boot=True) == {}, "no resource survives a reboot"
 
 
+@pytest.mark.parametrize(("marks", "kept"), [([], {"standby": "on"}), ([model.STOPPING], {})])
+def test_the_standby_for_stopping_all_nodes_does_not_outlast_a_stop_in_maintenance(marks, kept):
+    world = cluster("n1", "n2")
+    for name in ("standby", *marks):
+        world.ask("n1", update(name, name, "on"))
+    world.say("n1", KeepAttributes(resources=("db",), all=True))
+    world.stop("n1")
+    world.start("n1", boot=False)
+    world.run(3000)
+    assert world.written("n1") == kept
+
+
 def test_the_oldest_member_updates_the_attributes_of_a_lost_node_until_it_is_cleared() -> None:
     world = cluster("n1", "n2", "n3")
     world.ask("n3", update("r1", "a", "1", "n3"))

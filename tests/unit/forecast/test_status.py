@@ -8,6 +8,7 @@ from lxml import etree
 from msgspec.structs import replace
 
 from ha.admin.roll.problems import of_status
+from ha.attrd.model import STOPPING
 from ha.client.forecast import stored
 from ha.client.forecast.baseline import settle
 from ha.client.forecast.record import MAX_EFFECTS
@@ -17,7 +18,6 @@ from ha.client.source import shared_records
 from ha.client.source.arbiter import Arbiter, Obstacle
 from ha.client.source.roll_record import ATTRIBUTE, NodeProgress, Record
 from ha.client.status import losses
-from ha.client.status.own_standby import STOPPING
 from ha.stonith.msg import DeviceDrill, DrillCheck, FencingStatus
 from tests.unit.forecast.clusters import REPLICATED, Idle
 from tests.unit.rehearsal.test_rehearsal import DUMMY, NOW_S
