@@ -423,6 +423,23 @@ class Leave(msgspec.Struct, frozen=True, tag_field="t", tag="crm.Leave"):
     """The unmanaged resources that the DC knows to stay active there. None disables the check."""
     in_maintenance: bool = False
     """The node is in maintenance, so nothing was stopped there."""
+    must_withdraw: tuple[str, ...] = ()
+    """The members that would keep resources running if this shutdown ended quorum. They get WithdrawWatchdog first."""
+
+
+class WithdrawWatchdog(Message, frozen=True, kw_only=True):
+    """A node that is about to leave asks a member to give up its watchdog lease while there is still quorum.
+
+    Releases before 0.5.0 do not answer.
+    """
+
+    request_id: str
+
+
+class WatchdogWithdrawn(Message, frozen=True, kw_only=True):
+    """The answer to a WithdrawWatchdog that has found the member without a lease."""
+
+    request_id: str
 
 
 class Order(Message, frozen=True, kw_only=True):

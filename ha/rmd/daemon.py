@@ -37,7 +37,7 @@ from ha.rmd.io.mode import cluster_layer, haresources_mode, node_name_at_start
 from ha.rmd.io.options import CONFIGURATION, RootOptions, write_configuration
 from ha.rmd.io.pacemaker import running_pacemaker
 from ha.rmd.io.pidfile import AlreadyRunning, PidFile
-from ha.rmd.io.stopping import STOP_ASKED, TAKEOVER_WAIT_MS, running_rmd, stop_and_wait
+from ha.rmd.io.stopping import STOP_ASKED, TAKEOVER_WAIT_MS, reset_warning, running_rmd, stop_and_wait
 from ha.rmd.io.systemd import Systemd
 from ha.rmd.model import Settings
 from ha.rmd.msg import PAIR_VARIABLE
@@ -355,6 +355,8 @@ def _stop(root: Root) -> int:
     if pid is None:
         print("rmd: not running", file=sys.stderr)
         return 0
+    if warning := reset_warning(root):
+        print(f"rmd: {warning}", file=sys.stderr, flush=True)
     has_stopped = stop_and_wait(root, pid)
     if (notice := stop_notice.load(root)) is not None:
         print(f"rmd: {notice.text}", file=sys.stderr)

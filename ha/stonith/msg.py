@@ -237,6 +237,8 @@ class DeviceRan(Message, frozen=True, kw_only=True):
     """The agent was not called, because the executor has no proof of its quorum."""
     lives: tuple[str, ...] | None = None
     """In the answer to a ROLL_CALL: the incarnations that the sender's node has had since its stonithd started."""
+    is_unsaved: bool = False
+    """In the answer to the ROLL_CALL that follows a watchdog's withdrawal: that is not on the sender's disk yet."""
 
 
 class FenceReport(Message, frozen=True, kw_only=True):
@@ -295,6 +297,14 @@ class FencesItself(Message, frozen=True, kw_only=True):
     """
 
     wait_ms: int
+    request_id: str = ""
+    """If set, the node withdraws a watchdog on which peers may rely, and the crmd waits for WithdrawalStored."""
+
+
+class WithdrawalStored(Message, frozen=True, kw_only=True):
+    """To the local crmd: no later quorum relies on this node's watchdog, so the lease may be released."""
+
+    request_id: str
 
 
 class SelfFencer(msgspec.Struct, frozen=True):
@@ -304,6 +314,8 @@ class SelfFencer(msgspec.Struct, frozen=True):
     life: str
     view: ViewId
     wait_ms: int
+    withdraws: bool = False
+    """The node withdraws this report before it disarms its watchdog under running resources."""
 
 
 SbdState = Literal["running", "missing", "unknown"]

@@ -19,6 +19,7 @@ TIMES_S = {"heartbeat": (5, 5), "corosync": (9, 10)}
 """For each cluster layer, the deadtime (rounded up) and the watchdog's timeout."""
 RESTART_EVERY_S = 2.5
 """Shorter than deadtime, so heartbeat declares no peer dead, and long enough to stay below rmd's restart limit."""
+MAINTENANCE = "crm_attribute --name maintenance-mode --update"
 STOP_HANGS = "[Service]\nExecStop=sleep infinity\n"
 """A node that has stopped everything is not reset."""
 
@@ -55,6 +56,38 @@ def upgrade_one_at_a_time(cluster, devices, longest_lease_s):
             cluster.run(name, "systemctl reload heartbeat")
         if name == cluster.nodes[0]:  # It must get its lease from two peers of the earlier release.
             await_feeding(cluster, devices, after=time.time() + longest_lease_s)
+            stop_one_in_maintenance(cluster, devices, name)
+
+
+def check_that_no_wait_fences(cluster, devices, name):
+    assert devices.last_fed(cluster[name]) is None and devices.fired == [], "the watchdog is not disarmed"
+    peer = next(each for each in cluster.nodes if each != name)
+    assert "can fence" in cluster.run(peer, f"! stonith_admin --reboot {name}")
+    assert f"ha fencing confirm {name}" in cluster[peer].run("ha status", check=False).stdout
+
+
+def stop_one_in_maintenance(cluster, devices, name):
+    with cluster.disturbing():
+        cluster.run(name, f"{MAINTENANCE} true && crm_resource --wait && systemctl stop heartbeat")
+        check_that_no_wait_fences(cluster, devices, name)
+        cluster.run(name, "systemctl start heartbeat")
+        cluster.settle()
+        cluster.run(name, f"{MAINTENANCE} false")
+
+
+def stop_all_in_maintenance(cluster, devices):
+    """The group's node stops last, without quorum. The others start again before it."""
+    last = cluster.group_node()
+    others = [name for name in cluster.nodes if name != last]
+    with cluster.disturbing():
+        cluster.run(last, f"{MAINTENANCE} true && ha cluster stop --all")
+        cluster.run_on_all("systemctl start heartbeat", others)
+        wait_until(lambda: cluster.status(others[0])["quorum"], TIMEOUT_S, every=0.5, what="the others have quorum")
+        check_that_no_wait_fences(cluster, devices, last)
+        cluster.run(last, "systemctl start heartbeat")
+        cluster.settle()
+        cluster.run(last, f"{MAINTENANCE} false")
+    assert cluster.group_node() == last
 
 
 def kill_worker(machine, worker):
@@ -128,6 +161,7 @@ def check_that_only_a_mute_node_is_reset(cluster, devices):
 @pytest.mark.parametrize("layer", LAYERS)
 def test_a_mute_node_is_reset_and_no_healthy_one(layer):
     with fencing_itself(layer) as (cluster, devices):
+        stop_all_in_maintenance(cluster, devices)
         check_that_only_a_mute_node_is_reset(cluster, devices)
 
 

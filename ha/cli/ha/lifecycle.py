@@ -20,6 +20,7 @@ from ha.client.status.reading import disk_warnings
 from ha.playground import control, layout
 from ha.playground.layout import PlaygroundError
 from ha.rmd.io.mode import haresources_mode
+from ha.rmd.io.stopping import reset_warning
 from ha.root import Root
 
 
@@ -84,6 +85,8 @@ def stop(everywhere: bool, mode: Mode, root: Root) -> None:
             raise ClientError(Exit.NOT_CONNECTED, f"the cluster does not run on {own}", remedy)
         terminal.line(f"the cluster does not run on {own}")
         return
+    if warning := reset_warning(root):
+        terminal.warn(warning)
     has_crm = not haresources_mode(root)
     for warning in disk_warnings(root, [own]) if has_crm and not everywhere else ():
         terminal.warn(warning)

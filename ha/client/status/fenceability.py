@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from ha.client.fence_state.arming import disarmed_for_s
 from ha.client.fence_state.prediction import CHECK_DEVICES, Fence, Fencer
 from ha.client.fence_state.sbd_slots import unchecked_slot_notes, wrong_slots
-from ha.client.problems import error, warning
+from ha.client.problems import Problem, error, warning
 from ha.client.status.members import online_members
 from ha.client.status.model import Finding
 from ha.client.status.nodes import START
@@ -53,6 +53,8 @@ def fencing_findings(cluster: Cluster, observed: Observations) -> Iterator[Findi
         result = fencer.after_loss_of(node.name, online, quorate=quorate)
         if isinstance(result, Fence):
             untested += [] if result.is_sure else [node.name]
+        elif node.unclean and not node.is_remote_kind and not fencer.devices_for(node.name):
+            yield _without_device(node.name, result)
         elif node.unclean:
             yield result
         elif node.standby and not node.running:
@@ -67,6 +69,13 @@ def fencing_findings(cluster: Cluster, observed: Observations) -> Iterator[Findi
         yield warning("fencer-offline", (), text, f"on {absent}: {START}; or {CHECK_DEVICES}", among=dependent)
     if untested and observed.fencing is not None:
         yield f"no test has shown yet that a fence device has {listed(untested)}; to test now: ha fencing drill"
+
+
+def _without_device(node: str, unfenceable: Problem) -> Problem:
+    """Return the problem of a lost node for which no wait helps, such as one that has withdrawn its watchdog."""
+    text = f"{unfenceable.text}. Its resources start elsewhere only after a device's fencing or your confirmation"
+    remedy = f"bring it back; or make sure that it is powered off, then: ha fencing confirm {node}"
+    return replace(unfenceable, text=text, remedy=remedy)
 
 
 def _lost_sbd_disks(observed: Observations) -> Iterator[Finding]:

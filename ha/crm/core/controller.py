@@ -55,7 +55,15 @@ from ha.machine import (
 from ha.pe.msg import Scheduled
 from ha.remote.msg import RemoteHistories, SessionBegun
 from ha.rmd.msg import LeaseKept, LeaveCluster, ResetNode, WatchdogArmed, Workers
-from ha.stonith.msg import Fenced, OwnFencingMethod, ResetYourself, SbdStatus, SelfFencingOption, shown_device
+from ha.stonith.msg import (
+    Fenced,
+    OwnFencingMethod,
+    ResetYourself,
+    SbdStatus,
+    SelfFencingOption,
+    WithdrawalStored,
+    shown_device,
+)
 from ha.te.msg import GuestFenced, MaintenanceChanged, RequestAction, TransitionDone
 
 BUSY_ACTIONS = 16
@@ -241,6 +249,8 @@ class Controller:
     # The DC role -----------------------------------------------------------------------------------------------------
 
     def _on_role_change(self, change: RoleChange) -> None:
+        if isinstance(change, Elected | Following):
+            self.member.shutdown.drop_permission()
         if isinstance(change, Elected):
             self._on_elected()
         elif isinstance(change, Deposed):
@@ -501,6 +511,7 @@ _WORKER_TO_MEMBER: dict[tuple[str, type], Callable[[Member, Any], None]] = {
     ("connectd", RemoteHistories): lambda member, m: member.join.on_remote_histories(m),
     ("stonithd", ResetYourself): lambda member, m: member.lease.reset_node(m.reason),
     ("stonithd", OwnFencingMethod): lambda member, m: member.own_fencing.on_method(m),
+    ("stonithd", WithdrawalStored): lambda member, m: member.lease.on_withdrawal_stored(m),
     ("rmd", WatchdogArmed): Member.on_watchdog,
     ("rmd", LeaseKept): lambda member, m: member.lease.on_stored(),
     ("rmd", LeaveCluster): lambda member, m: member.shutdown.on_request(member.configuration.current),
@@ -541,6 +552,8 @@ _PEER_TO_MEMBER: dict[type, Callable[[Member, str, Any], None]] = {
     msg.JoinAck: Member.on_join_ack,
     msg.Order: Member.on_action,
     msg.ReportSeen: lambda member, node, m: member.reports.on_acknowledged(m),
+    msg.WithdrawWatchdog: lambda member, node, m: member.withdrawals.on_request(node, m),
+    msg.WatchdogWithdrawn: lambda member, node, m: member.withdrawals.on_answer(node, m),
     msg.SetAlerts: Member.on_alerts_section,
     msg.Relayed: lambda member, node, m: member.router.on_relayed_answer(m),
 }
@@ -567,4 +580,5 @@ _MEMBER_TIMERS: dict[str, Callable[[Member, str], None]] = {
     "requests": lambda member, timer: member.router.on_timer(timer),
     "shutdown": lambda member, timer: member.shutdown.on_timer(timer),
     "standby-write": lambda member, timer: member.standby_writes.on_timer(),
+    "withdrawals": lambda member, timer: member.shutdown.on_withdrawal_timer(),
 }

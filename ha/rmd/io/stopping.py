@@ -14,7 +14,8 @@ import signal
 import time
 
 from ha import system_calls
-from ha.rmd.io import pidfile
+from ha.apphbd.io import lease_file
+from ha.rmd.io import clock, pidfile
 from ha.root import Root
 
 STOP_ASKED = "stop-asked"
@@ -28,6 +29,17 @@ def running_rmd(root: Root) -> int | None:
     """Return the pid of the node's rmd, or None if there is none. Waits for a takeover that may be in progress."""
     path = root.run_dir / "rmd.pid"
     return pidfile.holder(path) or (_await_successor(root) if path.exists() else None)
+
+
+def reset_warning(root: Root) -> str:
+    """Return a warning if the watchdog is about to reset this node, which a stop may not prevent. Otherwise ""."""
+    try:
+        until = lease_file.load(root)
+    except lease_file.LeaseFileError as error:
+        return f"cannot tell whether the watchdog stays armed: {error}"
+    if until is None or until > clock.now():
+        return ""
+    return "the watchdog stays armed without quorum, and will reset this machine unless all its resources stop in time"
 
 
 def stop_and_wait(root: Root, pid: int) -> bool:

@@ -24,6 +24,7 @@ The node that receives a request is its coordinator. The node that calls a fence
     executor          the queue of agent calls for each device
     permits           fresh proof that this node may still fence for the DC
     watchdogs         which nodes have reported an active watchdog
+    withdrawal        when the peers have stored that they must no longer rely on this node's watchdog
     absences          since when a node has certainly been outside the membership
     self_fencing      waits until the target's watchdog must have reset it
     sbd_monitor       checks whether an sbd daemon runs on this node

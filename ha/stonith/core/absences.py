@@ -33,3 +33,7 @@ class Absences:
         deadtime, that part is added.
         """
         return max(self._lost_at.get(node, 0), self._last_join_at) + self._early_ms.get(node, 0)
+
+    def has_join_since_loss(self, node: str) -> bool:
+        """Return True if this node or another has joined since the absent node was last a member here."""
+        return self._last_join_at >= self._lost_at.get(node, 0)

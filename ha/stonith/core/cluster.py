@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
+
 from ha.ccm.msg import LayerSettings, View, ViewId, ViewUsed, lives
 from ha.machine import Everyone, Instant, Local, Outbox, Persist
 from ha.stonith.model.records import VIEW, RecordError, decode, encode
@@ -47,6 +49,11 @@ class Cluster:
     @property
     def unix_s(self) -> int:
         return self.unix_ms // 1_000
+
+    def is_quorum(self, nodes: Collection[str]) -> bool:
+        """Return True if the view has quorum, and these nodes are all its members or have a majority of the votes."""
+        view = self.view
+        return view is not None and view.quorate and (set(nodes) >= set(view.names()) or view.has_majority(nodes))
 
     def restore(self, data: bytes | None) -> None:
         """Load the newest view that an earlier stonithd saved, if there is one."""

@@ -58,6 +58,7 @@ from ha.stonith.core.started_devices import StartedDevices
 from ha.stonith.core.survivors import Survivors
 from ha.stonith.core.verdicts import Verdicts
 from ha.stonith.core.watchdogs import Watchdogs
+from ha.stonith.core.withdrawal import WITHDRAWAL, Receipts, Withdrawal
 from ha.stonith.model.device import QUERY_TIMEOUT_MS, Device
 from ha.stonith.model.execution import (
     AdoptFenceAgents,
@@ -119,9 +120,11 @@ class FenceManager:
         self._outbox = outbox = Outbox()
         self._cluster = cluster = Cluster(outbox, node)
         self._watchdogs = Watchdogs(outbox, node)
+        self._withdrawal = Withdrawal(outbox, cluster, self._watchdogs)
+        self._receipts = Receipts(outbox, self._watchdogs)
         self._permits = permits = Permits(outbox)
         self._absences = absences = Absences()
-        self._self_fencing = SelfFencing(outbox, self._watchdogs, absences, permits)
+        self._self_fencing = SelfFencing(outbox, cluster, self._watchdogs, absences, permits)
         self._sbd = SbdReports(outbox, node)
         self._registry = registry = Registry(outbox, self._watchdogs, self._sbd, lambda: cluster.unix_ms, node)
         self._sbd_monitor = SbdMonitor(outbox, node, registry)
@@ -292,8 +295,9 @@ class FenceManager:
             case Local("crmd"), GetSelfFencingOption():
                 self._asks_self_fencing, self._sent_watchdog_option = True, None
                 self._send_watchdog_option()
-            case Local("crmd"), FencesItself(wait_ms=wait_ms):
-                self._watchdogs.report_own(wait_ms)
+            case Local("crmd"), FencesItself(wait_ms=wait_ms, request_id=request_id):
+                self._watchdogs.report_own(wait_ms, is_withdrawal=bool(request_id))
+                self._withdrawal.on_request(request_id)
                 self._send_watchdog_option()
             case Local("gatewayd"), FenceForProgram():
                 request = replace(message.request, request_id=message.request_id)
@@ -311,12 +315,16 @@ class FenceManager:
 
     def _on_peer_message(self, node: str, message: Message) -> None:
         match message:
+            case RunDevice() if message.device == ROLL_CALL and message.key.startswith(WITHDRAWAL):
+                self._receipts.on_question(message, node)
             case RunDevice() if message.device == ROLL_CALL:
                 self._survivors.on_question(message, node)
             case RunDevice():
                 self._cluster.learn_view(message.view)
                 self._device_calls.run(message, node)
             case DeviceRan():
+                self._withdrawal.on_answer(message, node)
+                self._self_fencing.on_answer(message, node)
                 self._survivors.on_answer(message, node)
                 self._coordinator.attempts.on_device_result(message, node)
             case SelfFencers():
@@ -373,6 +381,7 @@ class FenceManager:
         peer = Remote(node, "stonithd")
         if self._watchdogs.armed():
             self._outbox.send(peer, self._watchdogs.report())
+        self._withdrawal.restart()
         self._sbd.send_to_peer(node)
         self._started.send_to_peer(node)
         for report in self._device_tests.own_results():
@@ -394,6 +403,7 @@ class FenceManager:
             return
         self._permits.request_proof()
         self._watchdogs.on_view(message.view)
+        self._withdrawal.restart()
         self._sbd.on_view(message.view)
         self._started.on_nodes_lost(message.view.lost)
         self._sbd_monitor.check()
@@ -498,6 +508,8 @@ class FenceManager:
                 self._device_tests.on_timer(name)
             case "watchdog":
                 self._self_fencing.on_timer(name)
+            case "withdrawal":
+                self._withdrawal.ask()
             case "permit":
                 self._permits.on_timer()
             case "survivor":
@@ -535,6 +547,8 @@ class FenceManager:
                 self._sbd_leases.on_setup(outcome)
             case "msgwait", (int() | OSError()):
                 self._device_tests.on_msgwait(name, outcome)
+            case "withdrawal", None:
+                self._receipts.on_saved(operation)
             case "metadata", FenceMetadata():
                 self._registry.on_metadata(name, outcome)
                 self._on_configuration()

@@ -8,6 +8,9 @@ The wait counts from the last moment at which any member may have seen the targe
 
 Only a partition with quorum may wait. A node without quorum loses its watchdog lease, and if neither side has quorum,
 neither may assume that the other was reset. A wait succeeds only with proof that this node still has quorum at its end.
+
+A node that has joined since the target's loss may have missed the withdrawal of its watchdog. The wait then also needs
+a quorum's answers to a roll call, which follow their corrections of this node's reports.
 """
 
 from __future__ import annotations
@@ -19,10 +22,11 @@ from msgspec import Struct
 
 from ha.machine import Instant, Outbox, Remote
 from ha.stonith.core.absences import Absences
+from ha.stonith.core.cluster import Cluster
 from ha.stonith.core.permits import Permits
 from ha.stonith.core.watchdogs import Watchdogs
 from ha.stonith.model.execution import FAILURE, SUCCESS, FenceAgentResult
-from ha.stonith.msg import ResetYourself, RunDevice
+from ha.stonith.msg import DeviceRan, ResetYourself, RunDevice
 
 REPEAT_MS = 1_000
 """A target that is still a member is asked to reset itself at this interval."""
@@ -38,14 +42,20 @@ class Wait(Struct, eq=False):
     begun: Instant
     was_lost: bool = False
     """The target has been seen outside the membership during this wait."""
+    roll_call: str = ""
+    """The key of the latest roll call."""
+    answered: set[str] = set()
 
 
 OnEnd = Callable[[Wait, FenceAgentResult], None]
 
 
 class SelfFencing:
-    def __init__(self, outbox: Outbox, watchdogs: Watchdogs, absences: Absences, permits: Permits) -> None:
+    def __init__(
+        self, outbox: Outbox, cluster: Cluster, watchdogs: Watchdogs, absences: Absences, permits: Permits
+    ) -> None:
         self._outbox = outbox
+        self._cluster = cluster
         self._watchdogs = watchdogs
         self._permits = permits
         self._waits: dict[str, Wait] = {}
@@ -68,6 +78,25 @@ class SelfFencing:
         wait = self._waits.get(key)
         if wait is not None:
             self._evaluate(wait)
+
+    def on_answer(self, answer: DeviceRan, node: str) -> None:
+        for wait in [each for each in self._waits.values() if each.roll_call == answer.key]:
+            wait.answered.add(node)
+            if self._cluster.is_quorum(wait.answered):
+                self._evaluate(wait)
+
+    def _confirm_report(self, wait: Wait, due: Instant) -> bool:
+        """Return True if no withdrawal of the target's watchdog can be unknown here. Otherwise ask the members."""
+        if not self._absences.has_join_since_loss(wait.step.target):
+            return True
+        if (key := f"{TIMER} {wait.step.key} {due}") != wait.roll_call:
+            wait.roll_call, wait.answered = key, {self._cluster.node}
+        if self._cluster.is_quorum(wait.answered):
+            return True
+        for node in sorted(self._absences.members - wait.answered):
+            self._watchdogs.send_with_roll_call(node, key)
+        self._outbox.arm_in(f"{TIMER} {wait.step.key}", REPEAT_MS)
+        return False
 
     def _on_permit(self, wait: Wait, asked_at: Instant, refusal: str) -> None:
         if self._waits.get(wait.step.key) is not wait:
@@ -100,6 +129,8 @@ class SelfFencing:
         due = absences.since(target) + wait_ms
         if self._outbox.now >= due and not absences.in_doubt:
             wait.was_lost = True
+            if not self._confirm_report(wait, due):
+                return
             if proven_at is not None and proven_at >= due:
                 self._end(wait, "")
             else:

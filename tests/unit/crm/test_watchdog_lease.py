@@ -16,7 +16,7 @@ from ha.crm.model.self_fencing import MARGIN_MS, least_wait_ms, proof_lifetime_m
 from ha.lrm.msg import GetHistory, History, OperationResult, Resource, RunOperation
 from ha.machine import Connected, Effect, Fired, Local, Lost, Received, Remote, Send
 from ha.rmd.msg import LeaseKept, ReleaseLease, RenewLease, ResetNode, WatchdogArmed
-from ha.stonith.msg import FencesItself, GetSelfFencingOption, ResetYourself, SelfFencingOption
+from ha.stonith.msg import FencesItself, GetSelfFencingOption, ResetYourself, SelfFencingOption, WithdrawalStored
 from tests.unit.crm.test_controller import VIEW, crmd, notes, sent, view
 
 TIMEOUT_MS = 10_000
@@ -61,6 +61,12 @@ def told_peers(effects: list[Effect]) -> list[int]:
     return [e.message.wait_ms for e in effects if isinstance(e, Send) and isinstance(e.message, FencesItself)]
 
 
+def store_withdrawal(machine, effects):
+    """Answer the withdrawals among the effects, as stonithd does once a quorum has stored them."""
+    asked = [each.message.request_id for each in sent(effects, FencesItself) if each.message.request_id]
+    return [effect for each in asked for effect in take(machine, "stonithd", WithdrawalStored(request_id=each))]
+
+
 def later_without_proof(machine: Controller) -> list[Effect]:
     return machine.step(Fired("lease/renew"), machine.member.context.now + RENEW_MS)
 
@@ -92,7 +98,7 @@ def test_peers_do_not_rely_on_a_watchdog_that_stops_when_apphbd_is_killed(leased
     effects = take(machine, "stonithd", SelfFencingOption(wait_ms=-1))
     assert told_peers(effects) == [0] and "lacks magic close" in notes(effects)
     assert bool(leases(effects)) is leased
-    effects += [effect for _ in range(7) for effect in later(machine)]
+    effects += store_withdrawal(machine, effects)
     assert sent(effects, ReleaseLease) and leases(later(machine)) == []
 
 
@@ -104,19 +110,25 @@ def test_peers_rely_on_the_watchdog_once_rmd_has_stored_the_lease() -> None:
     assert told_peers(machine.step(Connected(Local("stonithd")), machine.member.context.now)) == [2 * TIMEOUT_MS]
 
 
-def test_a_disabled_lease_is_released_once_all_members_know() -> None:
+def test_a_disabled_lease_is_released_once_a_quorum_has_stored_that() -> None:
     machine, _ = armed("n1", "n2")
     take(machine, "rmd", LeaseKept())
     effects = take(machine, "stonithd", SelfFencingOption(wait_ms=0))
     assert told_peers(effects) == [0] and leases(effects) and not sent(effects, ReleaseLease)
-    for _ in range(2):
-        effects = later(machine)
-        assert leases(effects) and not sent(effects, ReleaseLease)
-    with_proofs(machine, view(machine, "n1", "n2", "n3", instance=2))  # a new view restarts the wait
-    for _ in range(6):
-        assert leases(later(machine))
-    assert sent(later(machine), ReleaseLease)
+    for _ in range(20):
+        renewal = later(machine)
+        assert leases(renewal) and not sent(renewal, ReleaseLease)
+    assert sent(store_withdrawal(machine, effects), ReleaseLease)
+    take(machine, "rmd", LeaseKept())  # the late answer to the last renewal
     assert leases(later(machine)) == []
+
+
+def test_the_receipt_of_an_earlier_withdrawal_releases_nothing() -> None:
+    machine, _ = armed("n1", "n2")
+    take(machine, "rmd", LeaseKept())
+    first, _, second = (take(machine, "stonithd", SelfFencingOption(wait_ms=each)) for each in (0, -1, 0))
+    assert not sent(store_withdrawal(machine, first), ReleaseLease)
+    assert sent(store_withdrawal(machine, second), ReleaseLease)
 
 
 def test_a_node_partitioned_before_all_members_know_keeps_the_lease() -> None:
@@ -239,10 +251,9 @@ def test_a_restarted_crmd_releases_a_lease_that_is_no_longer_needed() -> None:
     machine = crmd()
     view(machine, "n1", "n2")
     take(machine, "rmd", WatchdogArmed(timeout_ms=TIMEOUT_MS, leased=True))
-    assert leases(take(machine, "stonithd", SelfFencingOption(wait_ms=0)))
-    for _ in range(6):
-        assert leases(later(machine))
-    assert sent(later(machine), ReleaseLease)
+    effects = take(machine, "stonithd", SelfFencingOption(wait_ms=0))
+    assert leases(effects) and leases(later(machine))
+    assert sent(store_withdrawal(machine, effects), ReleaseLease)
 
 
 def test_only_a_clean_shutdown_releases_the_lease() -> None:

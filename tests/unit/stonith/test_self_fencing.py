@@ -14,7 +14,9 @@ from ha.stonith.msg import (
     GetSelfFencingOption,
     ListDevices,
     ResetYourself,
+    SelfFencers,
     SelfFencingOption,
+    WithdrawalStored,
 )
 from tests.unit.stonith.world import CRMD, FAILS, POWER, World, primitive
 
@@ -232,3 +234,29 @@ def test_watchdog_fencing_fails_without_stonith_watchdog_timeout() -> None:
     cluster.lose("n3")
     cluster.nodes["n1"].fences("n3")
     assert [ok for _, ok, _ in verdicts(cluster)] == [False]
+
+
+def withdraw(cluster, name):
+    cluster.nodes[name].give(Received(CRMD, FencesItself(wait_ms=0, request_id="w")))
+    cluster.settle()
+
+
+def test_a_withdrawal_is_repeated_until_every_member_has_it():
+    cluster = world()
+    cluster.lost_mail = lambda sender, to, message: to == "n1" and isinstance(message, SelfFencers)
+    withdraw(cluster, "n3")
+    cluster.advance(5_000)
+    assert WithdrawalStored(request_id="w") not in cluster.nodes["n3"].told
+    cluster.lost_mail = lambda sender, to, message: False
+    cluster.advance(1_000)
+    assert WithdrawalStored(request_id="w") in cluster.nodes["n3"].told
+
+
+def test_a_withdrawal_prevails_over_an_earlier_report_of_the_same_view():
+    cluster = world()
+    cluster.lost_mail = lambda sender, to, message: (sender, to) == ("n3", "n1")
+    withdraw(cluster, "n3")
+    cluster.lose("n3")
+    cluster.nodes["n1"].fences("n3")
+    cluster.advance(2 * WAIT_MS)
+    assert verdicts(cluster) == [("n3", False, 0)]

@@ -45,7 +45,7 @@ from ha.stonith.model.sbd import FindSbdWatchers, SbdWatchers
 from ha.stonith.model.sbd_lease import ReadSbdSetup, SbdSetup
 from ha.stonith.model.sbd_slot import ReadSbdSlotName
 from ha.stonith.model.sbd_timeout import ReadSbdMsgwait
-from ha.stonith.msg import ROLL_CALL, DeviceOperation, DeviceOperationDone, Fenced, FenceNode, RunDevice
+from ha.stonith.msg import DeviceOperation, DeviceOperationDone, Fenced, FenceNode, RunDevice
 from tests.harness import Killed as Killed
 from tests.harness import Simulation, Worker
 
@@ -321,7 +321,7 @@ class World(Simulation):
         while self.mail:
             sender, to, message = self.mail.pop(0)
             up = self.nodes[to].up and self.nodes[sender].up
-            is_off = isinstance(message, RunDevice) and message.device == ROLL_CALL and to not in self.survivors
+            is_off = isinstance(message, RunDevice) and message.key.startswith("survivor ") and to not in self.survivors
             if up and not is_off and not self.lost_mail(sender, to, message):
                 self.nodes[to].give(Received(Remote(sender, "stonithd"), message))
 

@@ -171,7 +171,19 @@ class GraphActions:
         else:
             self._nodes.record_left_running(node)
             active = self._status.copy.nodes[node].active_resources()
-            self._dispatcher.dispatch(request, Leave(active, self._nodes.is_in_maintenance(node)))
+            permission = Leave(active, self._nodes.is_in_maintenance(node), self._must_withdraw(node))
+            self._dispatcher.dispatch(request, permission)
+
+    def _must_withdraw(self, leaving: str) -> tuple[str, ...]:
+        """Return the other members that keep resources running, if the shutdowns in progress may end quorum."""
+        view, records = self._membership.required_view(), self._status.copy.nodes
+        if not self._configuration.current.watchdog_wait_ms:
+            return ()
+        members = (records[name] for name in view.names() if name != leaving and name in records)
+        others = [each for each in members if each.attributes.get("expected") != "down"]
+        if view.has_majority([each.name for each in others if not each.shutting_down]):
+            return ()
+        return tuple(each.name for each in others if self._nodes.left_running_at_shutdown(each.name))
 
     def _with_history_name(self, request: RequestAction) -> RequestAction:
         """Return the request with the resource id under which the node runs the resource.

@@ -15,6 +15,7 @@ engines         starts and stops pengine and tengine
 alerts          calls alert agents
 shutdown        a clean shutdown of this node
 watchdog_lease  watchdog self-fencing
+withdrawals     the watchdogs that must be withdrawn before this node leaves
 own_fencing     whether the peer of two nodes would end this machine by fencing it
 sbd_guard       which nodes run sbd
 request_router  forwards the requests of programs; `node_list` has ccm add and delete nodes

@@ -37,7 +37,7 @@ from ha.crm.core.member.request_router import RequestRouter
 from ha.crm.core.member.role import Role
 from ha.crm.core.member.role_changes import RoleChange
 from ha.crm.core.member.sbd_guard import SbdGuard
-from ha.crm.core.member.shutdown import Phase, Shutdown
+from ha.crm.core.member.shutdown import Shutdown
 from ha.crm.core.member.standby_writes import StandbyWrites
 from ha.crm.core.member.start_state import StartState
 from ha.crm.core.member.timeline import Timeline
@@ -45,6 +45,7 @@ from ha.crm.core.member.trials import Trials, without_validations
 from ha.crm.core.member.view_proofs import ViewProofs
 from ha.crm.core.member.voter import Voter
 from ha.crm.core.member.watchdog_lease import WatchdogLease
+from ha.crm.core.member.withdrawals import Withdrawals
 from ha.crm.model import stalls
 from ha.crm.msg import JoinAck, Leave, Order, SetAlerts, Stall
 from ha.heartbeat.msg import ModuleStatus, Nodes
@@ -86,7 +87,8 @@ class Member:
         self.join = Join(context, membership, role, self.reports, self.remote_sessions, self.start_state)
         self.lease = WatchdogLease(context, membership, self.proofs, self.executor)
         self.own_fencing = OwnFencing(membership, self.lease)
-        self.shutdown = Shutdown(context, role, self.executor, self.lease)
+        self.withdrawals = Withdrawals(context, membership, self.lease)
+        self.shutdown = Shutdown(context, role, self.executor, self.lease, self.withdrawals)
         self.router = RequestRouter(context, membership, role)
         self.node_reports = NodeReports(context, membership, self.executor)
         self.check_trials = CheckTrials(context, self.router)
@@ -252,5 +254,5 @@ class Member:
         self.lease.on_watchdog(message)
         if not self.shutdown.has_left:
             self.lease.review()
-        elif self.shutdown.phase is Phase.LEFT_CLEANLY:
+        elif self.shutdown.may_disarm:
             self.lease.release()

@@ -7,6 +7,8 @@
 
 The check in step 3 protects the single instance guarantee. heartbeat's leave message makes the peers start resources at
 once. So if lrmd has an active resource that the DC does not know of, the node refuses to leave and reports it.
+
+A node that leaves resources running keeps its watchdog armed, unless it has withdrawn that (`withdrawals`).
 """
 
 from __future__ import annotations
@@ -20,6 +22,7 @@ from ha.crm.core.member.context import Context
 from ha.crm.core.member.executor import Executor
 from ha.crm.core.member.role import Role
 from ha.crm.core.member.watchdog_lease import WatchdogLease
+from ha.crm.core.member.withdrawals import Withdrawals
 from ha.crm.model.configuration import Configuration, read_configuration
 from ha.crm.model.history import may_change_state
 from ha.crm.model.status import SHUTDOWN
@@ -54,8 +57,16 @@ MAY_BECOME: dict[Phase, tuple[Phase, ...]] = {
 class Shutdown:
     """Requests the shutdown and decides when the node leaves. The controller terminates once `has_left` is true."""
 
-    def __init__(self, context: Context, role: Role, executor: Executor, lease: WatchdogLease) -> None:
+    def __init__(
+        self, context: Context, role: Role, executor: Executor, lease: WatchdogLease, withdrawals: Withdrawals
+    ) -> None:
         self._context, self._role, self._executor, self._lease = context, role, executor, lease
+        self._withdrawals = withdrawals
+        self.may_disarm = False
+        """The node has left cleanly, and either nothing runs here or no peer relies on its watchdog."""
+        self._has_announced_reset = False
+        self._had_dc_at: Instant = 0
+        """The latest time during the shutdown at which a DC was known, or the view was new."""
         self.phase = Phase.MEMBER
         self.reason = ""
         """Why the node has left."""
@@ -86,7 +97,7 @@ class Shutdown:
         if self.has_left:
             self.announce_to("rmd")
         elif not self.is_requested:
-            self._requested_at = self._context.now
+            self._requested_at = self._had_dc_at = self._context.now
             self._context.log("notice", "shutting down: moving resources off this node first")
             self._context.arm_in("shutdown/retry", RETRY_MS)
             self._arm_escalation(configuration)
@@ -120,10 +131,17 @@ class Shutdown:
 
     def on_new_view(self) -> None:
         """Ask again, because the new DC may differ, and a partition that lost this node has cancelled its request."""
-        self._permission = None
         self._become(Phase.MEMBER)
+        self._had_dc_at = self._context.now
+        self.drop_permission()
         if self.is_requested:
             self._set_attribute()
+
+    def drop_permission(self) -> None:
+        """Forget a Leave action that is not accepted yet, because it is refused or its sender is no longer the DC."""
+        self._permission = None
+        if self.phase is Phase.MEMBER:
+            self._withdrawals.cancel()
 
     def on_timer(self, timer: str) -> None:
         if not self.is_requested:
@@ -133,10 +151,22 @@ class Shutdown:
             self.leave("shutdown-escalation has expired", is_clean=False)
             return
         self.resend_attribute()  # a DC that processed this node's join late may have cancelled the request
-        if not self._role.dc_node:
+        if self._role.dc_node:
+            self._had_dc_at = self._context.now
+        elif not self._waits_for_dc():
             self._checks_without_dc = True
             self._context.send_to_worker("lrmd", GetHistory())
         self._context.arm_in("shutdown/retry", RETRY_MS)
+
+    def _waits_for_dc(self) -> bool:
+        """Return True while an election is worth waiting for, because only a DC knows which members must withdraw."""
+        is_early = self._context.now < self._had_dc_at + self._withdrawals.timeout_ms
+        return is_early and self._lease.has_quorum and bool(self._lease.is_used_in_cluster)
+
+    def on_withdrawal_timer(self) -> None:
+        self._withdrawals.repeat()
+        if self._permission is not None and not self._withdrawals.delays_leaving:
+            self._context.send_to_worker("lrmd", GetHistory())
 
     def on_permission(self, key: str, permission: Leave) -> None:
         """Start checking the DC's Leave action. The DC resends the action until it is answered."""
@@ -151,6 +181,7 @@ class Shutdown:
         elif self._checks_without_dc and not self._role.dc_node and not history.running:
             self._checks_without_dc = False
             if history.leaves_nothing_active:
+                self._kept = None
                 self.leave("there is no DC, and no resource is active here")
 
     def _check_permission(self, key: str, permission: Leave, history: History) -> bool:
@@ -158,7 +189,6 @@ class Shutdown:
         dc = self._role.dc_node
         if not dc or any(map(may_change_state, history.running)):
             return False
-        self._permission = None
         active = history.active()
         unexpected = set() if permission.active is None else active - set(permission.active)
         if results := [each for each in history.results if each.resource.id in unexpected and not each.is_past]:
@@ -167,11 +197,44 @@ class Shutdown:
             for result in results:
                 self._executor.on_result(result)
             self._context.send_to_peer(dc, OrderDone(transition_key=key, ok=False, reason=f"{names} is active there"))
+            self.drop_permission()
             return False
+        active |= set(history.doubtful) & set(permission.active or ())
+        if not self._settle_watchdogs(permission, active):
+            return False
+        self._permission = None
         self._kept = KeepAttributes(resources=tuple(sorted(active)), all=permission.in_maintenance) if active else None
         self._context.send_to_peer(dc, OrderSeen(transition_key=key))
         self._become(Phase.ALLOWED)
         return True
+
+    def _settle_watchdogs(self, permission: Leave, active: set[str]) -> bool:
+        """Have the watchdogs withdrawn that this shutdown concerns. Return True once the node may leave."""
+        own, lease, withdrawals = self._context.node, self._lease, self._withdrawals
+        is_armed = bool(active) and lease.state.is_stored
+        if not lease.has_quorum:
+            # The peers may already be waiting for the reset, and closing the device would feed it once more.
+            if is_armed:
+                self._announce_reset(active, "this node has no quorum")
+            return not is_armed
+        withdrawals.request(permission.must_withdraw)
+        if active and lease.watchdog_timeout_ms:
+            withdrawals.request([own])
+        if withdrawals.delays_leaving:
+            return False
+        for node in withdrawals.missing:
+            if node != own:
+                self._context.log("warning", f"{node} has not withdrawn its watchdog, and is reset if it loses quorum")
+        if is_armed:
+            self._announce_reset(active, "the other members have not stored its withdrawal")
+        return True
+
+    def _announce_reset(self, active: set[str], cause: str) -> None:
+        if not self._has_announced_reset:
+            self._has_announced_reset = True
+            names = ", ".join(sorted(active))
+            text = f"the watchdog stays armed and will reset this node: {names} is left running, and {cause}"
+            self._context.log("critical", text)
 
     def leave_if_allowed(self) -> None:
         if self.phase is not Phase.ALLOWED:
@@ -186,6 +249,9 @@ class Shutdown:
         """Leave the cluster now. `is_clean` lets the peers start this node's resources without fencing it."""
         self._become(Phase.LEFT_CLEANLY if is_clean else Phase.LEFT_UNCLEANLY)
         self.reason = reason
+        has_no_lease = self._lease.watchdog is not None and not self._lease.state.is_stored
+        self.may_disarm = is_clean and (self._kept is None or has_no_lease)
+        self._withdrawals.cancel()
         self._context.log("notice", f"left the cluster: {reason}")
         for timer in ("shutdown/retry", "shutdown/escalate"):
             self._context.disarm(timer)
@@ -198,6 +264,6 @@ class Shutdown:
         if worker == "heartbeat" and is_clean:
             self._context.send_to_worker("heartbeat", NothingRuns())
         elif worker == "rmd":
-            if is_clean:
+            if self.may_disarm:
                 self._lease.release()
             self._context.send_to_worker("rmd", LeftCluster(nothing_runs=is_clean))

@@ -15,7 +15,8 @@ So a worker that is dead, paused, mute or restarted again and again lets the lea
 
 * There is no lease if the peers would not wait long enough for this watchdog, or if killing apphbd would stop it.
 * Peers rely on the lease only after rmd has stored it and stonithd has announced it.
-* A node that keeps running releases its lease only after all peers have learned not to rely on it.
+* The lease is released only if nothing runs here, or once a quorum has stored its withdrawal
+  (`ha.stonith.core.withdrawal`).
 """
 
 from __future__ import annotations
@@ -23,30 +24,28 @@ from __future__ import annotations
 from enum import Enum
 
 from ha.apphbd.msg import LEASE_MS
-from ha.ccm.msg import ViewId
 from ha.crm.core.member.context import Context
 from ha.crm.core.member.executor import Executor, LrmRequest
 from ha.crm.core.member.membership import Membership
 from ha.crm.core.member.view_proofs import ViewProofs
 from ha.crm.model.history import may_change_state
 from ha.crm.model.self_fencing import least_wait_ms, proof_lifetime_ms, wait_of
-from ha.crm.model.takeover import HUNG_WORKER_MS
 from ha.lrm.msg import GetHistory, History, RunOperation
 from ha.machine import Instant
 from ha.rmd.msg import ReleaseLease, RenewLease, ResetNode, WatchdogArmed
-from ha.stonith.msg import FencesItself, GetSelfFencingOption
+from ha.stonith.msg import FencesItself, GetSelfFencingOption, WithdrawalStored
 
 RENEW_MS = 1_000
 PROOF_REFRESH_MS = 1_500
 """A proof of this age is replaced, which happens at every second renewal."""
-ANNOUNCEMENT_DEADTIMES = 3
-"""After this many deadtimes, every node has either received an announcement or been removed from the view."""
+SUSPENSION_MS = 10_000
+"""Longer than a node needs from its last request for a withdrawal until it no longer counts towards quorum."""
 ACTIVATIONS = ("start", "promote", "migrate_from")
 TIMER = "lease/renew"
 
 
 class Lease(Enum):
-    """The state of the lease. Each value is a pair: the configuration calls for a lease, and rmd has stored one."""
+    """The state of the lease. Each value is a pair: this node wants a lease, and rmd has stored one."""
 
     OFF = (False, False)
     REQUESTED = (True, False)
@@ -78,10 +77,10 @@ class WatchdogLease:
         """The last renewal was left out or shortened, so the next proof must not wait for the timer."""
         self._history_requested_at: Instant | None = None
         self._logged_problem = ""
-        self._announced_ms: int | None = None
-        """The wait that stonithd last received for announcement; 0 means that peers must not rely on the lease."""
-        self._announced_in: tuple[ViewId | None, Instant] = (None, 0)
-        """The view in which that announcement has been spreading, and since when."""
+        self._announced: FencesItself | None = None
+        """The last message to the running stonithd."""
+        self._suspended_until: Instant | None = None
+        """No lease is wanted until a quorum has counted this node as a member at this time or later."""
 
     @property
     def watchdog_timeout_ms(self) -> int:
@@ -98,7 +97,7 @@ class WatchdogLease:
         self._decide()
 
     def on_stonithd_linked(self) -> None:
-        self._announced_ms = None
+        self._announced = None
         self._request_option()
         self._announce()
 
@@ -127,17 +126,36 @@ class WatchdogLease:
         if worker == "lrmd":
             self._history_requested_at = None
 
+    def suspend(self, reason: str) -> None:
+        """Withdraw the lease, and take it again once quorum has outlasted SUSPENSION_MS. This needs quorum."""
+        if not self.has_quorum or not self.watchdog_timeout_ms:
+            return
+        was_suspended, self._suspended_until = self._suspended_until is not None, self._context.now + SUSPENSION_MS
+        if was_suspended:
+            return
+        if self.state.is_stored:
+            self._context.log("notice", f"withdrawing the watchdog: {reason}, and resources stay active on this node")
+        self._decide()
+        self._context.arm_in(TIMER, RENEW_MS)
+
+    def _review_suspension(self, until: Instant) -> None:
+        self._context.arm_in(TIMER, RENEW_MS)
+        self._refresh_proof()
+        if (self._proofs.quorum_at or 0) >= until:
+            self._suspended_until = None
+            self._decide()
+
     def _decide(self) -> None:
         """Begin or end the lease, once both the option and the watchdog are known."""
         if self._option_ms is None or self.watchdog is None:
             return
         was_wanted = self.state.is_wanted
-        self.state = Lease((self._is_usable(self._option_ms, self.watchdog), self.state.is_stored))
+        is_wanted = self._is_usable(self._option_ms, self.watchdog) and self._suspended_until is None
+        self.state = Lease((is_wanted, self.state.is_stored))
         self._announce()
         if self.state is Lease.RELEASING:
             self.renew()
         elif self.state is Lease.OFF:
-            self._context.disarm(TIMER)
             self.release()
         elif not was_wanted:
             text = "watchdog self-fencing is active: this node resets if it loses quorum with active resources"
@@ -170,8 +188,8 @@ class WatchdogLease:
 
     def renew(self) -> None:
         """Renew the lease by the last proof, or else ask lrmd whether anything is active. Runs every RENEW_MS."""
-        if self.state is Lease.RELEASING and self._do_all_peers_know():
-            self.release()
+        if self._suspended_until is not None:
+            self._review_suspension(self._suspended_until)
         if self.state is Lease.OFF:
             return
         self._context.arm_in(TIMER, RENEW_MS)
@@ -188,13 +206,13 @@ class WatchdogLease:
         A node without quorum knows that, and starts a resource only where the configuration accepts split brain.
         """
         is_activation = isinstance(request, RunOperation) and request.operation in ACTIVATIONS
-        if not is_activation or self.state is Lease.OFF or not self._has_quorum:
+        if not is_activation or self.state is Lease.OFF or not self.has_quorum:
             return True
         self._refresh_proof()
         return self._proven_until >= max(self._until, self._context.now + 1)
 
     @property
-    def _has_quorum(self) -> bool:
+    def has_quorum(self) -> bool:
         view = self._membership.view
         return view is not None and view.quorate and self._context.node in view.names()
 
@@ -208,12 +226,12 @@ class WatchdogLease:
     def _refresh_proof(self) -> None:
         proven_at, now = self._proofs.quorum_at, self._context.now
         is_old = proven_at is None or now - proven_at >= PROOF_REFRESH_MS
-        if is_old and self._has_quorum and not self._proofs.is_waiting:
+        if is_old and self.has_quorum and not self._proofs.is_waiting:
             self._proofs.request(now)
 
     def _renew_by_proof(self) -> None:
         whole = self._context.now + LEASE_MS
-        until = min(whole, self._proven_until) if self._has_quorum else 0
+        until = min(whole, self._proven_until) if self.has_quorum else 0
         self._lacks_proof = until < whole
         self._renew_until(until)
 
@@ -233,8 +251,8 @@ class WatchdogLease:
 
     def on_stored(self) -> None:
         """Announce the lease, now that rmd has stored it durably."""
-        if not self.state.is_stored:
-            self.state = Lease((self.state.is_wanted, True))
+        if self.state is Lease.REQUESTED:  # otherwise rmd's answer may be older than a release
+            self.state = Lease.ACTIVE
             self._announce()
 
     def _announce(self) -> None:
@@ -242,20 +260,18 @@ class WatchdogLease:
         if self._option_ms is None or self.watchdog is None or not self._context.is_linked("stonithd"):
             return
         wait_ms = wait_of(self._option_ms, self.watchdog.timeout_ms) if self.state is Lease.ACTIVE else 0
-        if wait_ms != self._announced_ms:
-            self._announced_ms, self._announced_in = wait_ms, (self._membership.view_id, self._context.now)
-            self._context.send_to_worker("stonithd", FencesItself(wait_ms=wait_ms))
+        is_withdrawal, last = self.state is Lease.RELEASING, self._announced
+        if last is not None and last.wait_ms == wait_ms and (last.request_id or not is_withdrawal):
+            return
+        request_id = self._context.new_request_id() if is_withdrawal else ""
+        self._announced = FencesItself(wait_ms=wait_ms, request_id=request_id)
+        self._context.send_to_worker("stonithd", self._announced)
 
-    def _do_all_peers_know(self) -> bool:
-        """Return True once the end of the lease has been announced for long enough in one view with quorum."""
-        view, since = self._announced_in
-        if not self._has_quorum or self._announced_ms != 0:
-            return False
-        if view != self._membership.view_id:
-            self._announced_in = (self._membership.view_id, self._context.now)
-            return False
-        spread_ms = ANNOUNCEMENT_DEADTIMES * self._context.settings.deadtime_ms + HUNG_WORKER_MS
-        return self._proofs.covers(view, since + spread_ms)
+    def on_withdrawal_stored(self, message: WithdrawalStored) -> None:
+        if self._announced is not None and self._announced.request_id == message.request_id:
+            self._announced = FencesItself(wait_ms=0)
+            self._context.log("notice", "the other nodes no longer rely on this node's watchdog")
+            self.release()
 
     def reset_node(self, reason: str) -> None:
         """Have rmd reset this node, because the peers are fencing it through its watchdog."""
