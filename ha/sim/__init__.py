@@ -29,6 +29,7 @@ What drives it:
   disk_faults, fencing_faults, path_faults, worker_faults    those for parts that fail only halfway
   partial_failures       the runs with these, which `disk_checks` and `progress` judge
   pairs                  the runs with two nodes, and the checkers of the node that has lost its peer
+  planned_stops          the runs that stop nodes in maintenance, or after a failure was cleared
   search                 one more fault after every step of a failover
   replay                 replays recordings of real workers
 

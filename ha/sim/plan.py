@@ -133,6 +133,9 @@ TICKET, TICKETED = "main", "app"
 ARBITER_SEEDS = 19_000_000
 """From this seed on, a node of a pair with an arbiter boots out of its peer's reach (`ha.sim.pairs.repaired_node`)."""
 
+PLANNED_STOP_SEEDS = 20_000_000
+"""From this seed on, nodes are stopped in maintenance, or after a failure was cleared (`ha.sim.planned_stops`)."""
+
 MIN_FAULTS, MAX_FAULTS = 5, 18
 
 
@@ -236,6 +239,8 @@ class Plan(Struct, frozen=True):
     has_ticket: bool = False
 
     pair: Pair | None = None
+
+    has_planned_stops: bool = False
 
     def monitor(self, interval_s: int) -> str:
         """Return the words that configure a monitor. Intervals are short in runs that often wait for monitors."""
@@ -355,6 +360,8 @@ def plan(seed: int, layer: str = "heartbeat") -> Plan:
 
 def _drawn(seed: int) -> Plan:
     chance = Random(f"{seed}/plan")
+    if seed >= PLANNED_STOP_SEEDS:
+        return _with_planned_stops(chance)
     if seed >= ARBITER_SEEDS:
         return _with_repaired_node(chance)
     if seed >= PAIR_SEEDS:
@@ -462,6 +469,24 @@ def _of_two_nodes(chance: Random) -> Plan:
         chained=chance.random() < 0.6,
         has_ticket=chance.random() < 0.3,
         variations=(STICKY, *pair.lines, *follows),
+    )
+
+
+def _with_planned_stops(chance: Random) -> Plan:
+    nodes = chance.choice((2, 3, 3, 3, 3, 4, MAX_NODES))
+    profile = chance.choice(("maintenance", "maintenance", "cleared"))
+    has_watchdogs = profile == "maintenance" or chance.random() < 0.3
+    return Plan(
+        nodes=nodes,
+        has_planned_stops=True,
+        profile=profile,
+        fencing=not has_watchdogs,
+        faults=chance.randrange(3),
+        drift_ppm=(0,) * nodes,
+        watchdog_ms=PARTIAL_WATCHDOG_MS if has_watchdogs else 0,
+        watchdogs_fence=True,
+        tie_breaker="register" if has_watchdogs and nodes % 2 == 0 else "",
+        chained=chance.random() < 0.5,
     )
 
 

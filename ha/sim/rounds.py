@@ -27,6 +27,7 @@ from ha.sim.operators import Command, Round
 from ha.sim.pairs.swarm import Pairs
 from ha.sim.partial_failures import PartialFailures
 from ha.sim.plan import plan
+from ha.sim.planned_stops import PlannedStops
 from ha.sim.process import Process
 from ha.sim.remote.swarm import RemoteSwarm
 from ha.sim.swarm import Swarm
@@ -177,6 +178,8 @@ def swarm_for(seed: int) -> type[Swarm]:
     drawn = plan(seed)
     if drawn.pair:
         return Pairs
+    if drawn.has_planned_stops:
+        return PlannedStops
     if drawn.fails_partly:
         return PartialFailures
     if drawn.rounds:

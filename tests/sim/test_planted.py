@@ -7,13 +7,13 @@ from functools import cache
 
 import pytest
 
-from ha.sim.plan import ARBITER_SEEDS, PAIR_SEEDS, PARTIAL_SEEDS, ROUND_SEEDS
+from ha.sim.plan import ARBITER_SEEDS, PAIR_SEEDS, PARTIAL_SEEDS, PLANNED_STOP_SEEDS, ROUND_SEEDS
 from ha.sim.rounds import swarm_for
 from ha.sim.stack import make_world, swarm_configuration
 from ha.sim.swarm import Result
 from ha.sim.workers import Wrap
 from ha.sim.world import World
-from tests.sim import planted, planted_disks, planted_pairs, planted_progress, planted_proofs
+from tests.sim import planted, planted_disks, planted_pairs, planted_progress, planted_proofs, planted_stops
 from tests.sim.planted import Plant
 
 pytestmark = pytest.mark.heavy
@@ -24,6 +24,7 @@ PLANTS = (
     *planted_progress.PLANTS,
     *planted_proofs.PLANTS,
     *planted_pairs.PLANTS,
+    *planted_stops.PLANTS,
 )
 
 
@@ -43,7 +44,8 @@ def passes_without_a_bug(seed: int, cluster_layer_only: bool) -> bool:
 def test_the_swarm_finds_the_planted_bug(plant: Plant) -> None:
     """Some seed violates the expected guarantee with the bug, and passes without it."""
     found: list[str] = []
-    first = max(start for start in (1, ROUND_SEEDS, PARTIAL_SEEDS, PAIR_SEEDS, ARBITER_SEEDS) if start <= plant.likely)
+    starts = (1, ROUND_SEEDS, PARTIAL_SEEDS, PAIR_SEEDS, ARBITER_SEEDS, PLANNED_STOP_SEEDS)
+    first = max(start for start in starts if start <= plant.likely)
     for seed in (plant.likely, *range(first, first + plant.seeds)):
         result = run(seed, cluster_layer_only=plant.cluster_layer_only, wrap=plant.wrap)
         found.append(result.guarantee)

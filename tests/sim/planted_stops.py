@@ -1,0 +1,54 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Deliberate bugs in the clean stop of a node. The swarm must find each of them."""
+
+from msgspec.structs import replace
+
+from ha.crm.msg import WatchdogWithdrawn, WithdrawWatchdog
+from ha.lrm.msg import History
+from ha.machine import Received, Send
+from ha.sim.planned_stops import PLANNED_STOP
+from ha.stonith.msg import FencesItself, WithdrawalStored
+from tests.sim.planted import Plant, Planted
+
+
+class SecretiveStonith(Planted):
+    """Confirms a withdrawal without sending it, so that the node disarms a watchdog on which its peers rely."""
+
+    worker = "stonithd"
+
+    def step(self, event, now):
+        match event:
+            case Received(sender, FencesItself(request_id=request_id)) if request_id:
+                return [Send(sender, WithdrawalStored(request_id=request_id))]
+        return super().step(event, now)
+
+
+class UnhelpfulCrmd(Planted):
+    """Keeps its lease when a departing node is about to end quorum."""
+
+    worker = "crmd"
+
+    def step(self, event, now):
+        match event:
+            case Received(sender, WithdrawWatchdog(request_id=request_id)):
+                return [Send(sender, WatchdogWithdrawn(request_id=request_id))]
+        return super().step(event, now)
+
+
+class ResentfulCrmd(Planted):
+    """Takes the past failures in lrmd's history for the present state."""
+
+    worker = "crmd"
+
+    def filter_event(self, event):
+        if not (isinstance(event, Received) and isinstance(event.message, History)):
+            return event
+        results = [replace(each, is_past=False) for each in event.message.results]
+        return replace(event, message=replace(event.message, results=results))
+
+
+PLANTS = (
+    Plant("a watchdog is disarmed without a withdrawal", SecretiveStonith, "single instance", likely=20_000_000),
+    Plant("quorum ends before the last node withdraws", UnhelpfulCrmd, PLANNED_STOP, likely=20_000_011),
+    Plant("a cleared failure is reported again", ResentfulCrmd, PLANNED_STOP, likely=20_000_036),
+)
