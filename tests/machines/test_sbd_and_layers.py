@@ -57,9 +57,10 @@ def test_a_node_that_loses_its_sbd_disk_is_fenced_and_its_services_move():
         for command in ("ha config check", "ha fencing drill"):
             output = " ".join(cluster.run(ALPHA, f"! {command}").split())
             assert "set stonith-timeout to 144" in output and WRONG_SLOT in output
+        cluster.witness.unfenceable.add("n2")
         assert WRONG_SLOT in " ".join(cluster.run(ALPHA, "! ha fencing fence n2 2>&1").split())
         cluster.run(ALPHA, "stonith_admin --history n2 --cleanup")
-        with cluster.disturbing():
+        with cluster.disturbing(*cluster.nodes):  # the device restarts
             cluster.run(ALPHA, f"crm_resource -r disk --set-parameter pcmk_host_map -v '{DEVICE['pcmk_host_map']}'")
         cluster.run(ALPHA, "crm_attribute --name stonith-timeout --update 144 && ha config check && ha fencing drill")
 
