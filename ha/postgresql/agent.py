@@ -12,11 +12,13 @@ from pathlib import Path
 
 from ha.errors import Error
 from ha.postgresql.cluster import Cluster, Score
-from ha.postgresql.primary import Primary
-from ha.postgresql.replica import Replica, check_settings
-from ha.postgresql.server import FOREVER_S, SOCKETS, NotInstalled, Server, node_names
+from ha.postgresql.primary import Primary, UnsafePrimary
+from ha.postgresql.replica import Replica
+from ha.postgresql.server import ANSWER_TIMEOUT_S, SOCKETS, NotInstalled, Server, State, node_names
+from ha.postgresql.timelines import Timelines
 
 SUCCESS, FAILED, INVALID, NOT_INSTALLED, NOT_RUNNING, PROMOTED, DEGRADED, DEGRADED_PROMOTED = 0, 1, 2, 5, 7, 8, 190, 191
+FAILED_PROMOTED = 9
 SETUP = "on the node with the data, run ha-postgresql setup for the unprepared others, and then ha resource cleanup"
 GRACE_S = 25
 """How long a replica may be without WAL before its monitor reports that. A failover must not count."""
@@ -30,8 +32,9 @@ def report(reason: object) -> None:
 class Agent:
     def __init__(self, server: Server, cluster: Cluster, environment: Mapping[str, str]) -> None:
         self._server, self._cluster, self._environment = server, cluster, environment
-        self._replica = Replica(server, cluster)
-        self._primary = Primary(server, cluster, self._replica)
+        timelines = Timelines(server, cluster)
+        self._replica = Replica(server, cluster, timelines)
+        self._primary = Primary(server, cluster, self._replica, timelines)
         self._without_wal = server.run_file("without-wal")
         """Has the time since which monitors have found the replica without WAL."""
 
@@ -62,7 +65,7 @@ class Agent:
 
     def validate_all(self) -> int:
         self._check_node()
-        self._server.run("postgres", "-C", "port", "-D", self._server.config)  # fails on a mistake in its settings
+        self._server.configured("port")  # fails on a mistake in its settings
         return self._stock("validate-all")
 
     def start(self) -> int:
@@ -92,26 +95,35 @@ class Agent:
             Path(link).symlink_to(self._server.pid_file)
         if self._stock("monitor") != SUCCESS:
             return FAILED
-        is_primary = self._server.is_primary(FOREVER_S)
-        if self._environment.get("OCF_RESKEY_CRM_meta_interval", "0") == "0":
-            if is_primary:  # Without a score, the cluster would demote the primary that its probe has found.
-                self._cluster.set_score(Score.PRIMARY)
-            return PROMOTED if is_primary else SUCCESS
-        return self._monitor_primary() if is_primary else self._monitor_replica()
+        state = self._server.state()
+        is_probe = self._environment.get("OCF_RESKEY_CRM_meta_interval", "0") == "0"
+        if not state.is_primary:
+            return SUCCESS if is_probe else self._monitor_replica(state)
+        self._primary.check_timeline(state.timeline)
+        self._cluster.set_score(Score.PRIMARY)  # Without it, the cluster would demote a primary that its probe finds.
+        return PROMOTED if is_probe else self._monitor_primary(state)
 
-    def _monitor_primary(self) -> int:
-        self._cluster.set_score(Score.PRIMARY)
+    def _monitor_primary(self, state: State) -> int:
+        warning = state.settings.warning()
         try:
-            check_settings(self._server)
-            self._primary.review_sole_copy()
+            self._primary.review(state.settings)
+        except UnsafePrimary:
+            raise
         except Error as error:
-            report(error)
+            warning = error
+        if warning:
+            report(warning)
             return DEGRADED_PROMOTED
         return PROMOTED
 
-    def _monitor_replica(self) -> int:
+    def _monitor_replica(self, state: State) -> int:
+        if obstacle := state.settings.obstacle_to_promotion():
+            self._replica.join(may_rewind=False)  # It loses its score, but may still confirm commits.
+            report(f"the replica cannot be promoted: {obstacle}")
+            return DEGRADED
         is_caught_up = self._replica.is_caught_up()
         if is_caught_up is not None:
+            self._replica.record_streaming(state)
             self._cluster.set_score(Score.CAUGHT_UP if is_caught_up else Score.BEHIND)
         elif not self._without_wal.exists():
             # The primary may just have failed, and a search for it would delay the promotion.
@@ -137,8 +149,8 @@ class Agent:
         self._without_wal.unlink(missing_ok=True)
         if not self._server.pid():
             self._cluster.set_score(None)
-        elif self._server.is_primary():
-            self._primary.demote(will_stop=self._cluster.node in self._notified("stop"))
+        elif (state := self._server.state(ANSWER_TIMEOUT_S)).is_primary:
+            self._primary.demote(state, will_stop=self._cluster.node in self._notified("stop"))
         return SUCCESS
 
     def notify(self) -> int:
@@ -153,9 +165,16 @@ class Agent:
             self._after_start()
         elif event == "post-stop":
             is_last = len(self._cluster.nodes) == 2 and self._notified("stop") == set(self._cluster.others)
-            if is_last and self._server.is_primary():
+            if is_last and self._checked_state().is_primary:
                 self._primary.commit_alone()
         return SUCCESS
+
+    def _checked_state(self) -> State:
+        """Return the server's state. Raise UnsafePrimary if it was promoted by hand since the last monitor."""
+        state = self._server.state(ANSWER_TIMEOUT_S)
+        if state.is_primary:
+            self._primary.check_timeline(state.timeline)
+        return state
 
     def _promoted_node(self) -> str:
         if len(nodes := self._notified("promote") & self._cluster.nodes) != 1:
@@ -164,17 +183,16 @@ class Agent:
 
     def _after_promotion(self, node: str) -> None:
         if node == self._cluster.node:
-            if self._server.is_primary():
+            if self._checked_state().is_primary:
                 self._cluster.set_score(Score.PRIMARY)
         elif not self._replica.has_source():
             self._without_wal.write_text(str(time.monotonic()))  # If this fails, the next monitor acts at once.
-            if (promoted := self._server.position(node)).is_primary:
-                self._replica.follow(node, promoted, may_rewind=False)
+            self._replica.follow_promoted(node)
         self._without_wal.unlink(missing_ok=True)
 
     def _after_start(self) -> None:
-        if self._server.is_primary():
-            self._primary.review_sole_copy(CATCH_UP_TIMEOUT_S)
+        if (state := self._checked_state()).is_primary:
+            self._primary.review(state.settings, CATCH_UP_TIMEOUT_S)
         elif not self._notified("promote"):
             self._replica.join(may_rewind=False)
 
@@ -200,6 +218,10 @@ def main(action: str, environment: Mapping[str, str]) -> int:
     try:
         with server.locked():
             return int(getattr(Agent(server, cluster, environment), action.replace("-", "_"))())
+    except UnsafePrimary as error:
+        cluster.set_score(None)
+        report(error)
+        return FAILED_PROMOTED if action == "monitor" else FAILED
     except (Error, OSError) as error:
         report(error)
         return NOT_INSTALLED if isinstance(error, NotInstalled) else FAILED

@@ -46,6 +46,11 @@ class Cluster(NamedTuple):
         """The value of synchronous_standby_names with which a commit waits for any one replica."""
         return "ANY 1 (" + ", ".join(f'"{name}"' for name in self.others) + ")"
 
+    @property
+    def marking_command(self) -> str:
+        """The command with which the operator marks this node's server as the sole copy."""
+        return f"crm_attribute --node {self.node} --name {self.resource}-sole-copy --update true"
+
     def set_score(self, score: Score | None) -> None:
         """Set or remove the score. A failure is only logged: the server is healthy, and the next monitor retries."""
         change = ["--delete"] if score is None else ["--update", str(score.value)]

@@ -14,10 +14,12 @@ from xml.etree import ElementTree
 
 from ha import whole_file
 from ha.errors import Error
-from ha.postgresql.cluster import run_tool
+from ha.postgresql.cluster import Cluster, run_tool
 from ha.postgresql.positions import primary_of
-from ha.postgresql.replica import IS_CAUGHT_UP, rewind_marker, timestamp
+from ha.postgresql.replica import IS_CAUGHT_UP, new_copy_marker, rewind_marker, timestamp
 from ha.postgresql.server import CONFIGURATIONS, ROLE, Server, node_names, wait_until
+from ha.postgresql.settings import INCLUDE
+from ha.postgresql.timelines import Timelines
 from ha.root import Root
 from ha.ssh import Login
 
@@ -61,6 +63,22 @@ def find_resource(server: Server) -> Resource | None:
     return None
 
 
+def check_reads_settings(server: Server) -> None:
+    """Refuse a server that would not read the agent's files. PostgreSQL itself looks for a setting in a trial file."""
+    trial = server.role_file.with_name("zz-heartbeat-trial.conf")
+    if not trial.parent.is_dir():
+        raise Error(f"{trial.parent} does not exist", f"create that folder for the user postgres, and {INCLUDE}")
+    server.configured("port")  # Any other mistake in the files gets its own message.
+    server.write(trial, "heartbeat.trial = on\n", 0o644)
+    try:
+        server.configured("heartbeat.trial")
+    except Error as error:
+        raise Error(f"the server does not read {trial.parent}, so it would not replicate", INCLUDE) from error
+    finally:
+        with server.as_owner():
+            trial.unlink()
+
+
 def prepare(server: Server, password: str) -> None:
     """Write the server's settings, and keep systemd from starting it."""
     if not (password.isascii() and password.isalnum()):
@@ -93,9 +111,12 @@ def setup(server: Server, nodes: list[str]) -> None:
         return
     if (server.data / "standby.signal").exists():
         raise Error("this node's server is a replica", "run this on the node whose data is to be copied")
+    check_reads_settings(server)
     for node in nodes:
         _run_on(node, server, "check")
     prepare(server, password)
+    with server.as_owner():
+        new_copy_marker(server).unlink(missing_ok=True)
     server.stop()
     server.configure(primary_conninfo="")
     server.start()
@@ -137,6 +158,7 @@ def check_unused(server: Server) -> None:
 def receive(server: Server, source: str, password: str) -> None:
     """Do a replica's share of `setup`."""
     check_unused(server)
+    check_reads_settings(server)
     prepare(server, password)
     replace_data(server, source)
     server.configure(primary_conninfo="")
@@ -148,7 +170,8 @@ def copy(server: Server) -> None:
     if (resource := find_resource(server)) is None or not server.role_file.exists():
         raise Error("the cluster does not manage this server", f"run on the primary's node: ha-postgresql setup {node}")
     _check_replaceable(server)
-    answers, errors = server.positions(name for name in resource.nodes if name != node)
+    cluster = Cluster(TOOLS, resource.name, node, frozenset(resource.nodes))
+    answers, errors, _ = Timelines(server, cluster).survey(cluster.others, with_own=False)
     if (source := primary_of(answers)) is None:
         raise Error("; ".join(["no primary answers", *(f"{name}: {text}" for name, text in errors.items())]))
     if replace_data(server, source):
@@ -184,6 +207,7 @@ def replace_data(server: Server, source: str) -> bool:
             _check_replaceable(server)
             was_running = bool(server.pid())
             server.stop()
+            server.write(new_copy_marker(server), "")
             with server.as_owner():
                 if server.data.exists():
                     server.data.rename(old)
@@ -227,6 +251,7 @@ def main(arguments: list[str]) -> int:
             copy(server)
         elif given.command == "check":
             check_unused(server)
+            check_reads_settings(server)
         else:
             receive(server, node_names([given.source])[0], sys.stdin.read())
     except (Error, OSError) as error:

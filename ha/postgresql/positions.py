@@ -8,6 +8,9 @@ from typing import NamedTuple
 
 from ha.errors import Error
 
+SIGNATURE = "# promotion "
+"""Begins the comment of each promotion by the agent."""
+
 
 class Switch(NamedTuple):
     """A promotion, as a timeline's history file records it."""
@@ -28,6 +31,12 @@ class Position(NamedTuple):
     """The end of the WAL on disk."""
     replayed_lsn: int
     is_primary: bool
+    approved_timeline: str = ""
+    """The name of the last unsigned timeline that this server's agent has made, or received from a primary."""
+
+    @property
+    def is_approved(self) -> bool:
+        return is_approved(self.timeline, self.history, self.approved_timeline)
 
     @property
     def rank(self) -> tuple[int, int]:
@@ -67,6 +76,48 @@ def parse_history(text: str) -> tuple[Switch, ...]:
             switches.append(Switch(int(timeline), parse_lsn(lsn), comment))
             comment = ""
     return tuple(switches)
+
+
+def timeline_name(timeline: int, history: tuple[Switch, ...]) -> str:
+    """Return a name for a timeline after the first. Its number alone may be used twice."""
+    return f"{timeline} from {history[-1].timeline} at {history[-1].lsn:X}"
+
+
+def is_approved(timeline: int, history: tuple[Switch, ...], approved_timeline: str) -> bool:
+    """Return True if a server's own records show that its timeline is the cluster's."""
+    if not history or history[-1].comment.startswith(SIGNATURE):
+        return True
+    return approved_timeline == timeline_name(timeline, history)
+
+
+def strays(answers: Mapping[str, Position], nodes: Set[str], sole_copies: Set[str]) -> set[str]:
+    """Return the nodes whose server is on a timeline that the agent did not make, and that the others lack."""
+    return {node for node, each in answers.items() if _is_stray(each, answers, nodes, sole_copies)}
+
+
+def _is_stray(server: Position, answers: Mapping[str, Position], nodes: Set[str], sole_copies: Set[str]) -> bool:
+    copies = {node for node, each in answers.items() if each.system == server.system}
+    holders = {node for node in copies if answers[node].end_of(server) is not None}
+    # The agent has made this timeline or built on it, or the operator has chosen it.
+    if any(answers[node].is_approved or node in sole_copies for node in holders):
+        return False
+    # No answer speaks against it. That suffices for a replica, because its promotion still needs enough answers.
+    if holders == copies and not server.is_primary:
+        return False
+    # A single server outside the timeline cannot have acknowledged a write, unless it is marked.
+    is_shared = len(holders) > 1 and len(nodes - holders) <= 1
+    return not is_shared or bool(sole_copies)
+
+
+def copy_record(position: Position) -> str:
+    """Return the text that records where the WAL of a new copy ends."""
+    return f"{position.timeline} {position.lsn}\n"
+
+
+def has_advanced(position: Position, record: str) -> bool:
+    """Return True if the server has WAL beyond its `copy_record`, which is empty until its first start."""
+    words = record.split()
+    return len(words) == 2 and all(map(str.isdecimal, words)) and position.rank > tuple(map(int, words))
 
 
 def primary_of(answers: Mapping[str, Position]) -> str | None:

@@ -3,44 +3,103 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Set
+from typing import NoReturn
 
 from ha.errors import Error
 from ha.postgresql.cluster import Cluster
 from ha.postgresql.positions import Position, most_advanced
 from ha.postgresql.replica import Replica
-from ha.postgresql.server import Server, wait_until
+from ha.postgresql.server import WRITTEN_TIMELINE, Server, State, wait_until
+from ha.postgresql.settings import CONFIRMERS, SOURCE, Settings, waits_for_replica
+from ha.postgresql.timelines import Timelines, stray_error
 
 STALL_TIMEOUT_S = 10
+RELOAD_TIMEOUT_S = 3
 PROMOTE = """SELECT pg_promote(false);
 DO $$ BEGIN WHILE pg_is_in_recovery() LOOP PERFORM pg_sleep(0.005); END LOOP; END $$"""
 """pg_promote itself would look only every 100 ms."""
 
 
+class UnsafePrimary(Error):
+    """The server must not be a primary."""
+
+
 class Primary:
-    def __init__(self, server: Server, cluster: Cluster, replica: Replica) -> None:
-        self._server, self._cluster, self._replica = server, cluster, replica
+    def __init__(self, server: Server, cluster: Cluster, replica: Replica, timelines: Timelines) -> None:
+        self._server, self._cluster, self._replica, self._timelines = server, cluster, replica, timelines
 
     def promote(self, peers: Set[str]) -> None:
         """Promote the server once it has every acknowledged write. `peers` are the other nodes with a server."""
         server, cluster = self._server, self._cluster
         self._replica.disconnect()  # The others have done so when they were notified.
-        answers, _ = server.positions(peers)
-        own = server.position()
+        server.reload()  # A changed file must take effect before the settings are checked, and not after that.
+        answers, _, strays = self._timelines.survey(peers)
+        if cluster.node in strays:
+            raise UnsafePrimary(str(stray_error()))
+        own = answers[cluster.node]
         if own.is_primary:
             return
+        if error := self._wrong_setting():
+            cluster.set_score(None)
+            raise error
         sole_copies = cluster.sole_copies()
-        best = most_advanced(cluster.node, answers | {cluster.node: own}, cluster.nodes, sole_copies)
+        best = most_advanced(cluster.node, answers, cluster.nodes, sole_copies)
+        # If all servers answer, a new copy that a constraint prefers can still stream from its source now.
+        if best == cluster.node or answers.keys() != cluster.nodes:
+            self._replica.check_has_streamed(sole_copies)
         if best != cluster.node:
             own = self._catch_up(best, answers[best])
         for node in sole_copies - {cluster.node}:
             cluster.unmark_sole_copy(node)
-        if not peers:
+        if not peers - strays:
             self.commit_alone()
-        history = server.data / f"pg_wal/{own.timeline:08X}.history"  # The next timeline's file begins as its copy.
-        server.write(history, f"{server.read(history)}\n# promotion {os.urandom(8).hex()} on {cluster.node}\n")
-        server.query(PROMOTE)
+        self._timelines.sign_next(own.timeline)
+        self._timelines.approve(int(server.query(f"{PROMOTE}; SELECT {WRITTEN_TIMELINE}").split()[-1], 16))
+
+    def _wrong_setting(self) -> Error | None:
+        settings = self._server.state().settings
+        if error := settings.obstacle_to_promotion():
+            return error
+        if not waits_for_replica(settings.in_effect[CONFIRMERS].value, self._cluster.others):
+            return Error(f"the server does not have the agent's {CONFIRMERS}", f"see {self._server.log}")
+        return None
+
+    def check_timeline(self, timeline: int) -> None:
+        """Raise UnsafePrimary if the running primary is a stray."""
+        if self._timelines.is_approved(timeline):
+            return
+        if not self._timelines.counts(self._cluster.node):
+            raise UnsafePrimary(str(stray_error()))
+        self._timelines.approve(timeline)
+
+    def review(self, settings: Settings, timeout_s: float = 0) -> None:
+        """Check the running primary's settings, and whether it must commit alone.
+
+        Raise UnsafePrimary if it acknowledges unprotected writes, and Error for a lesser problem.
+        """
+        server, cluster = self._server, self._cluster
+        sole_copies = cluster.sole_copies()
+        if danger := settings.danger_to_commits(cluster.others, is_sole_copy=cluster.node in sole_copies):
+            self._give_up(danger)
+        if error := settings.uncontrolled(SOURCE, CONFIRMERS):
+            raise error
+        self._review_sole_copy(sole_copies, timeout_s)
+        if cluster.node in sole_copies or waits_for_replica(settings.in_effect[CONFIRMERS].value, cluster.others):
+            return
+        # The role file is right again, but a server ignores all its files while one of them has a syntax error.
+        server.reload()
+        if not wait_until(lambda: not self._wrong_setting(), RELOAD_TIMEOUT_S) and (error := self._wrong_setting()):
+            self._give_up(error)
+
+    def _give_up(self, cause: Error) -> NoReturn:
+        """Raise UnsafePrimary. The server may have committed alone, so its successor must get its answer."""
+        text = f"the primary's commits are not protected: {cause}"
+        try:
+            self._cluster.mark_sole_copy()
+        except Error as error:
+            raise UnsafePrimary(f"{text}; it could not be marked as the sole copy: {error}") from error
+        raise UnsafePrimary(text)
 
     def _catch_up(self, node: str, target: Position) -> Position:
         if not self._replica.can_follow(node, target):
@@ -54,10 +113,14 @@ class Primary:
             self._replica.disconnect()
         return own
 
-    def demote(self, *, will_stop: bool) -> None:
+    def demote(self, state: State, *, will_stop: bool) -> None:
         """Shut down cleanly, which sends all WAL to the replicas, and start again as one."""
         self._server.query("CHECKPOINT")  # Clients still work during this one, and it shortens that of the shutdown.
         self._server.stop()
+        # A setting may have changed since the last monitor. A stray gets no mark, with which it would win.
+        danger = state.settings.danger_to_commits(self._cluster.others, is_sole_copy=False)
+        if danger and self._timelines.is_approved(state.timeline):
+            self._cluster.mark_sole_copy()
         if not will_stop:
             self._replica.start()
 
@@ -65,10 +128,9 @@ class Primary:
         self._cluster.mark_sole_copy()
         self._server.configure(synchronous_standby_names="")
 
-    def review_sole_copy(self, timeout_s: float = 0) -> None:
+    def _review_sole_copy(self, sole_copies: Set[str], timeout_s: float) -> None:
         """Commit alone while this node is marked. End that if a replica catches up within the timeout."""
         server, cluster = self._server, self._cluster
-        sole_copies = cluster.sole_copies()
         for node in sole_copies - {cluster.node}:
             cluster.unmark_sole_copy(node)
         if cluster.node not in sole_copies:

@@ -7,29 +7,28 @@ import os
 import re
 import sys
 import time
+from collections.abc import Set
 from pathlib import Path
 
 from ha import whole_file
 from ha.errors import Error
 from ha.postgresql.cluster import Cluster, Score
-from ha.postgresql.positions import Position, most_advanced, primary_of
-from ha.postgresql.server import Server, wait_until
+from ha.postgresql.positions import Position, copy_record, has_advanced, most_advanced, primary_of
+from ha.postgresql.server import RECEIVER, Server, State, wait_until
+from ha.postgresql.settings import SOURCE
+from ha.postgresql.timelines import STRAY, Survey, Timelines, stray_error
 
 COPY = "to replace its data, run on that node: ha-postgresql copy"
 CONNECT_TIMEOUT_S = 3
 HAS_REPLAYED = """SELECT wait_event = 'RecoveryRetrieveRetryInterval' FROM pg_stat_activity
 WHERE backend_type = 'startup'"""
-IS_CAUGHT_UP = """SELECT latest_end_lsn - flushed_lsn < 16 * 1024 * 1024 FROM pg_stat_wal_receiver
-WHERE status = 'streaming' AND latest_end_lsn IS NOT NULL"""
-"""Has no row unless WAL arrives. A receiver that asks for removed WAL is briefly 'streaming' too, but gets nothing."""
+IS_CAUGHT_UP = f"SELECT latest_end_lsn - flushed_lsn < 16 * 1024 * 1024 FROM {RECEIVER}"
 CHECKPOINT_TIMELINE = "SELECT timeline_id FROM pg_control_checkpoint()"
-OVERRIDDEN = """SELECT name || ' is also set in ' || sourcefile FROM pg_settings
-WHERE name IN ('primary_conninfo', 'synchronous_standby_names') AND sourcefile <> '{role_file}' LIMIT 1"""
 
 
-def check_settings(server: Server) -> None:
-    if overridden := server.query(OVERRIDDEN.format(role_file=server.role_file)):
-        raise Error(f"the agent cannot control the replication, because {overridden}", "remove it there")
+def new_copy_marker(server: Server) -> Path:
+    """Return the file that exists from a copy of the data until the agent sees the server stream."""
+    return server.beside_data("never-streamed")
 
 
 def rewind_marker(server: Server) -> Path:
@@ -42,8 +41,8 @@ def timestamp() -> str:
 
 
 class Replica:
-    def __init__(self, server: Server, cluster: Cluster) -> None:
-        self._server, self._cluster = server, cluster
+    def __init__(self, server: Server, cluster: Cluster, timelines: Timelines) -> None:
+        self._server, self._cluster, self._timelines = server, cluster, timelines
 
     def start(self) -> None:
         """Start the server without a connection, and wait until it has replayed all of its own WAL."""
@@ -55,8 +54,36 @@ class Replica:
         server.configure(primary_conninfo="", synchronous_standby_names=self._cluster.synchronous_names)
         server.write(server.data / "standby.signal", "")
         server.start()
-        check_settings(server)
+        settings = server.state().settings
+        # With any other wrong setting the server may run, because a promotion elsewhere may need its answer.
+        if settings.in_effect[SOURCE].value and (error := settings.uncontrolled(SOURCE)):
+            raise Error(error.text, "remove it there")
         self._await_replay()
+        own, marker = server.position(), new_copy_marker(server)
+        self._timelines.disown_next(own.timeline)
+        if marker.exists() and not server.read(marker):
+            server.write(marker, copy_record(own))
+
+    def has_streamed(self) -> bool:
+        """Return False for a copy that has received no WAL. The primary may fail before a monitor sees it stream."""
+        marker = new_copy_marker(self._server)
+        return not marker.exists() or has_advanced(self._server.position(), self._server.read(marker))
+
+    def check_has_streamed(self, sole_copies: Set[str]) -> None:
+        if self._cluster.node not in sole_copies and not self.has_streamed():
+            raise Error(
+                "the server has never streamed since its data was copied, so it is not promoted",
+                f"start the source of the copy, or if that is lost, run: {self._cluster.marking_command}",
+            )
+
+    def record_streaming(self, state: State) -> None:
+        """Record that the server receives its timeline from the source that the agent has chosen, if it does."""
+        if not state.timeline or state.settings.uncontrolled(SOURCE):
+            return
+        self._timelines.approve(state.timeline)
+        self._timelines.disown_next(state.timeline)
+        with self._server.as_owner():
+            new_copy_marker(self._server).unlink(missing_ok=True)
 
     def _await_replay(self) -> None:
         wait_until(lambda: self._server.query(HAS_REPLAYED) == "t")
@@ -86,10 +113,24 @@ class Replica:
     def await_promotion(self, node: str) -> None:
         """Leave the former primary. If possible, connect to the next already, which can commit only with a replica."""
         self.disconnect()
-        if node != self._cluster.node and self._server.position(node).contains(self._server.position()):
+        if node == self._cluster.node:
+            return
+        successor = self._server.position(node)
+        if successor.contains(self._server.position()) and (successor.is_approved or self._timelines.counts(node)):
             self.connect(node)
 
-    def follow(self, node: str, primary: Position, *, may_rewind: bool) -> None:
+    def follow_promoted(self, node: str) -> None:
+        """Follow the server that the cluster has tried to promote, unless one of the two is a stray."""
+        promoted, own = self._server.position(node), self._server.position()
+        if not promoted.is_primary:
+            return
+        if not (promoted.is_approved and own.is_approved):
+            counted = self._timelines.survey(self._cluster.others).answers
+            if node not in counted or self._cluster.node not in counted:
+                return
+        self._follow(node, promoted, may_rewind=False)
+
+    def _follow(self, node: str, primary: Position, *, may_rewind: bool) -> None:
         if self.can_follow(node, primary):
             self.connect(node)
             return
@@ -100,38 +141,57 @@ class Replica:
 
     def join(self, *, may_rewind: bool) -> str:
         """Follow the primary if one answers, and set the score. Return why no WAL arrives, or "" if it does."""
-        cluster = self._cluster
-        self._server.configure(synchronous_standby_names=cluster.synchronous_names)
-        if self.is_caught_up() is None:
-            answers, errors = self._server.positions(cluster.others)
-            if (node := primary_of(answers)) is None:
-                refusal = self._apply_for_promotion(answers)
-                details = [refusal] if refusal else [f"{name}: {text}" for name, text in errors.items()]
-                return "; ".join(["no primary answers", *details])
-            self.follow(node, answers[node], may_rewind=may_rewind)
-            if not wait_until(lambda: self.is_caught_up() is not None, CONNECT_TIMEOUT_S):
-                cluster.set_score(Score.BEHIND)
-                return f"it cannot follow {node}: see {self._server.log}; {COPY}"
-        cluster.set_score(Score.CAUGHT_UP if self.is_caught_up() else Score.BEHIND)
-        return ""
+        self._server.configure(synchronous_standby_names=self._cluster.synchronous_names)
+        if error := self._server.state().settings.uncontrolled(SOURCE):
+            self._cluster.set_score(None)
+            return str(error)
+        score, reason = self._find_source(may_rewind=may_rewind)
+        state = self._server.state()  # A rewind also copies the primary's postgresql.auto.conf.
+        self.record_streaming(state)
+        self._cluster.set_score(None if state.settings.obstacle_to_promotion() else score)
+        return reason
 
-    def _apply_for_promotion(self, answers: dict[str, Position]) -> str:
-        """Set a score if a promotion would succeed. Otherwise remove it, and return the reason."""
-        cluster, own = self._cluster, self._server.position()
-        sole_copies = cluster.sole_copies()
+    def _find_source(self, *, may_rewind: bool) -> tuple[Score | None, str]:
+        """Follow the primary if one answers. Return the score that the data deserves, and why no WAL arrives."""
+        if self.is_caught_up() is None:
+            survey = self._timelines.survey(self._cluster.others)
+            if self._cluster.node in survey.strays:
+                return None, str(stray_error())
+            if (node := primary_of(survey.answers)) is None:
+                return self._apply_for_promotion(survey)
+            self._follow(node, survey.answers[node], may_rewind=may_rewind)
+            if not wait_until(lambda: self.is_caught_up() is not None, CONNECT_TIMEOUT_S):
+                score = Score.BEHIND if self.has_streamed() else None
+                return score, f"it cannot follow {node}: see {self._server.log}; {COPY}"
+        return Score.CAUGHT_UP if self.is_caught_up() else Score.BEHIND, ""
+
+    def _apply_for_promotion(self, survey: Survey) -> tuple[Score | None, str]:
+        """Return the score while there is no primary, and the explanation for the operator."""
         try:
-            best = most_advanced(cluster.node, answers | {cluster.node: own}, cluster.nodes, sole_copies)
+            score = self._score_as_candidate(survey.answers)
+            details = [f"{name}: {text}" for name, text in survey.errors.items()]
         except Error as error:
-            cluster.set_score(None)
-            return error.text
-        if not (answers or cluster.node in sole_copies or self.has_source()):
-            cluster.set_score(None)  # A node that has started alone may have an old CIB, without its peer's mark.
-            return "the other server has not answered since this one has started, and may have later writes"
+            score, details = None, [str(error)]
+            if survey.strays:
+                details = [
+                    *(f"the server on {name} {STRAY}, and does not count" for name in sorted(survey.strays)),
+                    error.text,
+                    f"to go on with only this server's writes, run: {self._cluster.marking_command}",
+                ]
+        return score, "; ".join(["no primary answers", *details])
+
+    def _score_as_candidate(self, answers: dict[str, Position]) -> Score | None:
+        """Return a score if a promotion would succeed, or None if the server has diverged. Otherwise raise Error."""
+        cluster = self._cluster
+        sole_copies = cluster.sole_copies()
+        best = most_advanced(cluster.node, answers, cluster.nodes, sole_copies)
+        self.check_has_streamed(sole_copies)
+        # A node that has started alone may have an old CIB, without its peer's mark.
+        if not (len(answers) > 1 or cluster.node in sole_copies or self.has_source()):
+            raise Error("the other server has not answered since this one has started, and may have later writes")
         if best == cluster.node:
-            cluster.set_score(Score.MOST_ADVANCED)
-        else:
-            cluster.set_score(Score.BEHIND if answers[best].contains(own.as_replayed()) else None)
-        return ""
+            return Score.MOST_ADVANCED
+        return Score.BEHIND if answers[best].contains(answers[cluster.node].as_replayed()) else None
 
     def _rewind(self, node: str, primary: Position) -> None:
         """Undo what the primary lacks, and follow it. The WAL of that is kept in a folder beside the data."""

@@ -5,18 +5,22 @@ from __future__ import annotations
 
 import contextlib
 import fcntl
+import json
 import os
 import pwd
 import re
 import signal
 import subprocess
+import sys
 import time
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
+from typing import NamedTuple
 
 from ha import whole_file
 from ha.errors import Error
 from ha.postgresql.positions import Position, parse_history, parse_lsn
+from ha.postgresql.settings import SAFE_VALUES, Setting, Settings, forced_options
 
 OWNER = "postgres"
 ROLE = "ha_replication"
@@ -28,14 +32,39 @@ ANSWER_TIMEOUT_S = 10
 FOREVER_S = 86400
 """For programs whose default timeout is too short. The cluster enforces the operation's own."""
 ENVIRONMENT = {"PATH": "/usr/bin:/bin", "PGOPTIONS": "-c statement_timeout=0"}
-POSITION = r"""IDENTIFY_SYSTEM \gset
-SELECT :'systemid', :timeline, :'xlogpos', coalesce(pg_last_wal_replay_lsn(), '0/0'), pg_is_in_recovery();
+APPROVED_TIMELINE = "heartbeat.approved_timeline"
+POSITION = rf"""IDENTIFY_SYSTEM \gset
+SELECT :'systemid', :timeline, :'xlogpos', coalesce(pg_last_wal_replay_lsn(), '0/0'), pg_is_in_recovery(),
+    current_setting('{APPROVED_TIMELINE}', true);
 SELECT :timeline > 1 AS has_history \gset
 \if :has_history
 TIMELINE_HISTORY :timeline \gset
 \echo :content
 \endif
 """
+RECEIVER = "pg_stat_wal_receiver WHERE status = 'streaming' AND latest_end_lsn IS NOT NULL"
+"""Has no row unless WAL arrives. A receiver that asks for removed WAL is briefly 'streaming' too, but gets nothing."""
+WRITTEN_TIMELINE = "left(pg_walfile_name(pg_current_wal_lsn()), 8)"
+STATE = f"""SELECT json_build_array(
+    NOT pg_is_in_recovery(),
+    CASE WHEN pg_is_in_recovery() THEN (SELECT to_hex(received_tli) FROM {RECEIVER})
+        ELSE {WRITTEN_TIMELINE} END,
+    ARRAY(SELECT json_build_array(name, setting, coalesce(sourcefile, source)) FROM pg_settings
+        WHERE name IN ('primary_conninfo', 'synchronous_standby_names', 'synchronous_commit', 'fsync')
+        AND source NOT IN ('global', 'database', 'user', 'database user')),
+    ARRAY(SELECT json_build_array('synchronous_commit', split_part(entry, '=', 2),
+            'ROLE ' || coalesce(quote_ident(rolname), 'ALL') || coalesce(' IN DATABASE ' || quote_ident(datname), ''))
+        FROM pg_db_role_setting CROSS JOIN unnest(setconfig) AS entry
+        LEFT JOIN pg_roles ON pg_roles.oid = setrole LEFT JOIN pg_database ON pg_database.oid = setdatabase
+        WHERE entry LIKE 'synchronous_commit=%' ORDER BY rolname, datname))"""
+"""A value for the role or the database of the agent's own session is not the server's, so only the last list has it."""
+
+
+class State(NamedTuple):
+    is_primary: bool
+    timeline: int
+    """The timeline that the server writes or receives, or 0 if it does neither."""
+    settings: Settings
 
 
 def wait_until(condition: Callable[[], object], timeout_s: float = FOREVER_S) -> bool:
@@ -121,15 +150,17 @@ class Server:
 
     def settings(self) -> dict[str, str]:
         """Return the settings of the role file."""
-        return dict(re.findall(r"(?m)^(\w+) = '(.*)'$", self.read(self.role_file)))
+        return dict(re.findall(r"(?m)^([\w.]+) = '(.*)'$", self.read(self.role_file)))
 
     def configure(self, **settings: str) -> None:
         """Change settings in the role file, and make a running server reload it."""
-        before = self.settings()
-        if before | settings == before:
-            return
-        lines = "".join(f"{name} = '{value}'\n" for name, value in (before | settings).items())
-        self.write(self.role_file, f"# Heartbeat's agent rewrites this file.\n{lines}", 0o644)
+        lines = "".join(f"{name} = '{value}'\n" for name, value in (self.settings() | settings).items())
+        text = f"# Heartbeat's agent rewrites this file.\n{lines}"
+        if text != self.read(self.role_file):
+            self.write(self.role_file, text, 0o644)
+            self.reload()
+
+    def reload(self) -> None:
         if pid := self.pid():
             os.kill(pid, signal.SIGHUP)
 
@@ -159,12 +190,21 @@ class Server:
         """Run one of PostgreSQL's programs as the owner, and return its output."""
         return _output(self._spawn(program, *arguments), program, FOREVER_S)
 
+    def configured(self, name: str) -> str:
+        """Return the value that PostgreSQL finds in its files. Raise Error if they have a mistake."""
+        return self.run("postgres", "-C", name, "-D", self.config).strip()
+
     def start(self) -> None:
         """Start the server, and wait until it accepts connections."""
         with self.as_owner():
             self.pid_file.unlink(missing_ok=True)
+        configured = {name: self.configured(name) for name in SAFE_VALUES}
+        for name, value in configured.items():
+            if value not in SAFE_VALUES[name]:
+                print(f"starting with {name} = on, because the configured {value} can lose writes", file=sys.stderr)
+        options = forced_options(configured["synchronous_commit"])
         try:
-            self.run("pg_ctl", "start", "-D", self.config, "-l", self.log, "-t", str(FOREVER_S))
+            self.run("pg_ctl", "start", "-D", self.config, "-o", options, "-l", self.log, "-t", str(FOREVER_S))
         except Error as error:
             raise Error("the server does not start", f"see {self.log}") from error
 
@@ -190,8 +230,14 @@ class Server:
     def query(self, script: str, node: str | None = None, timeout_s: float = FOREVER_S) -> str:
         return _output(self._psql(self.connection(node), script), "psql", timeout_s).strip()
 
-    def is_primary(self, timeout_s: float = ANSWER_TIMEOUT_S) -> bool:
-        return self.query("SELECT pg_is_in_recovery()", timeout_s=timeout_s) == "f"
+    def is_primary(self) -> bool:
+        return self.query("SELECT pg_is_in_recovery()", timeout_s=ANSWER_TIMEOUT_S) == "f"
+
+    def state(self, timeout_s: float = FOREVER_S) -> State:
+        is_primary, timeline, *lists = json.loads(self.query(STATE, timeout_s=timeout_s))
+        in_effect, of_roles = (tuple(Setting(*row) for row in rows) for rows in lists)
+        settings = Settings(self.role_file, {each.name: each for each in in_effect}, of_roles)
+        return State(is_primary, int(timeline or "0", 16), settings)
 
     def _ask(self, node: str | None) -> subprocess.Popen[str]:
         return self._psql(f"{self.connection(node)} replication=database", POSITION)
@@ -225,7 +271,7 @@ def _output(process: subprocess.Popen[str], program: str, timeout_s: float) -> s
 
 def _position(answer: str) -> Position:
     first, _, history = answer.partition("\n")
-    system, timeline, lsn, replayed, in_recovery = first.split("|")
+    system, timeline, lsn, replayed, in_recovery, approved = first.split("|")
     return Position(
-        system, parse_history(history), int(timeline), parse_lsn(lsn), parse_lsn(replayed), in_recovery == "f"
+        system, parse_history(history), int(timeline), parse_lsn(lsn), parse_lsn(replayed), in_recovery == "f", approved
     )

@@ -15,7 +15,7 @@ from tests.lab.hosts import now, wait_until
 from tests.lab.machines import images
 from tests.lab.writing_client import WritingClient, writing
 from tests.machines import postgresql_recipe as recipe
-from tests.machines.cluster import TIMEOUT_S, Cluster, booted
+from tests.machines.cluster import INSTALL, TIMEOUT_S, Cluster, booted, deliver_package
 from tests.machines.logins import forbid_root_login
 from tests.machines.postgresql_recipe import await_healthy, between, primaries, query
 from tests.machines.recipes import await_no_warning, holders, in_use, text_in_release
@@ -28,12 +28,16 @@ ADD, CONNECT = "Add PostgreSQL to the cluster", "Connect the clients"
 SWITCH, RETURN = "Switch over to another node", "When a node returns"
 LOSSES, PAIR = "What can be lost, and what safety costs", "PostgreSQL on two nodes"
 SETTINGS = "/etc/postgresql/15/main"
+STRAY = "promoted or restored outside the cluster"
+CONTROL = "pg_ctlcluster --skip-systemctl-redirect 15 main"
+OMIT_FOLDER = f"sed -i 's/^include_dir/#&/' {SETTINGS}/postgresql.conf"
+INCLUDE_FOLDER = f"""echo "include_dir = 'conf.d'" >>{SETTINGS}/postgresql.conf"""
 EARLIER_FILES = {"postgresql.conf": f">{SETTINGS}/conf.d/replication.conf", "pg_hba.conf": f">>{SETTINGS}/pg_hba.conf"}
 
 
 @contextlib.contextmanager
-def database(count: int = 3) -> Iterator[tuple[Cluster, WritingClient]]:
-    with in_use(images.with_product(recipe.servers()), count) as cluster:
+def database(count: int = 3, release: str = images.CURRENT) -> Iterator[tuple[Cluster, WritingClient]]:
+    with in_use(images.with_product(recipe.servers(), release), count) as cluster:
         forbid_root_login(cluster.machines)
         cluster.run_on_all("rm ~admin/.bashrc")  # The page shows the output of the setup without a login script.
         recipe.prepare(cluster)
@@ -107,6 +111,21 @@ def sole_copies(cluster: Cluster, node: str) -> int:
     return cluster.run(node, "cibadmin --query --scope nodes").count('name="postgresql-sole-copy"')
 
 
+def alter_system(cluster: Cluster, node: str, change: str) -> None:
+    query(cluster, node, f"ALTER SYSTEM {change}")
+    query(cluster, node, "SELECT pg_reload_conf()")
+
+
+def mark_sole_copy(cluster: Cluster, node: str) -> None:
+    recipe.reader(cluster, n3=node).follow(between(LOSSES, PAIR), on=node)
+
+
+def await_recovery(cluster: Cluster) -> str:
+    """Forget the failures, wait until all servers are healthy, and return the primary's node."""
+    cluster.run("n1", "ha resource cleanup postgresql")
+    return await_healthy(cluster)
+
+
 @pytest.mark.release  # The gate has the set-up on the right node, and the refusal of a copy on the primary.
 def test_an_unprepared_server_is_no_primary_and_a_setup_on_the_wrong_node_keeps_the_data() -> None:
     with booted(images.with_product(recipe.servers()), 2) as cluster:
@@ -129,9 +148,20 @@ def test_no_acknowledged_write_is_lost_in_a_switchover_two_crashes_and_a_roll() 
         assert_no_false_alarm(cluster["n1"])
         assert "so its data stays" in cluster[first].run("ha-postgresql copy", check=False).stderr
 
-        second = others(cluster, first)[0]
+        # The switchover passes over a replica that was promoted by hand. A probe finds that sooner than a monitor.
+        second, stray = others(cluster, first)
+        cluster.run(stray, f"{CONTROL} promote")
+        cluster.run(stray, f"crm_resource --refresh --resource postgresql --node {stray}")
+        wait_until(lambda: primaries(cluster) == [first], TIMEOUT_S, every=0.5, what="the stray's demotion")
+        cluster.run(stray, "crm_resource --wait")
+        assert recipe.score(cluster, stray) == ""
+        alter_system(cluster, second, "SET synchronous_commit = off")
         with client.measuring("switchover"):
             recipe.reader(cluster, **{"postgresql n2": f"postgresql {second}"}).follow([switchover])
+        assert query(cluster, second, "SHOW synchronous_commit") == "on"
+        alter_system(cluster, second, "RESET synchronous_commit")
+        assert not list(cluster[stray].path(FOLDER).glob("main.diverged-*"))
+        cluster.run(stray, "ha-postgresql copy")
         assert await_healthy(cluster) == second
         assert holders(cluster, recipe.ADDRESS) == [second]
 
@@ -237,7 +267,7 @@ def test_a_replica_that_cannot_follow_is_reported_and_repaired() -> None:
         ban(cluster, other)
         ban(cluster, primary)
         await_problem(cluster, stale, "the last writes may be only on")
-        recipe.reader(cluster, n3=stale).follow(between(LOSSES, PAIR), on=stale)
+        mark_sole_copy(cluster, stale)
         client.await_writes()
         lift_bans(cluster, other, primary)
         assert await_healthy(cluster) == stale
@@ -300,3 +330,111 @@ def test_the_example_of_release_0_3_moves_to_the_new_one_as_the_changelog_says(t
         assert await_healthy(cluster) == successor
         assert query(cluster, successor, "SELECT number FROM numbers") == "-1"
         await_no_warning(cluster)
+
+
+@pytest.mark.release  # The gate has a weak synchronous_commit, and a promotion by hand while the cluster runs.
+def test_a_database_of_release_0_4_is_upgraded_and_survives_its_administrator() -> None:
+    with database(release="0.4.0") as (cluster, client):
+        for name in cluster.nodes:
+            deliver_package(cluster[name])
+            cluster.run(name, INSTALL, 3 * TIMEOUT_S)
+            cluster.settle()
+            successor = others(cluster, await_healthy(cluster))[0]
+            cluster.run(name, " && ".join(recipe.SWITCHOVER).format(node=successor))
+            assert await_healthy(cluster) == successor
+
+        first = await_healthy(cluster)
+        query(cluster, first, "ALTER DATABASE postgres SET synchronous_commit = local")
+        remedy = "ALTER ROLE ALL IN DATABASE postgres RESET synchronous_commit"
+        await_problem(cluster, first, remedy)
+        first = others(cluster, first)[0]
+        cluster.run(first, " && ".join(recipe.SWITCHOVER).format(node=first))
+        assert await_healthy(cluster) == first
+        query(cluster, first, remedy)
+        wait_until(lambda: remedy not in str(cluster.status(first)["problems"]), TIMEOUT_S, every=2, what="no warning")
+
+        # The primary acknowledges writes that no replica has. Its successor must wait for them.
+        for name in others(cluster, first):
+            cut_replication(cluster, first, name)
+        alter_system(cluster, first, "SET synchronous_standby_names = ''")
+        await_problem(cluster, first, "ALTER SYSTEM RESET synchronous_standby_names")
+        wait_until(lambda: not primaries(cluster), TIMEOUT_S, every=1, what="the demotion")
+        assert sole_copies(cluster, first) == 1
+        for name in others(cluster, first):
+            repair_replication(cluster, first, name)
+        client.await_writes()
+        assert primaries(cluster) != [first] and not client.lost()
+        alter_system(cluster, first, "RESET synchronous_standby_names")
+        second = await_recovery(cluster)
+
+        # Both replicas are promoted at the same LSN while the database is stopped.
+        cluster.run(second, "ha resource stop postgresql")
+        kept, other = others(cluster, second)
+        cluster.run_on_all(f"{CONTROL} start && {CONTROL} promote && {CONTROL} stop", [kept, other])
+        cluster.run(second, "ha resource start --no-wait postgresql")
+        await_problem(cluster, second, STRAY)
+        assert primaries(cluster) == []
+        for name in (second, other):
+            cluster.run(name, f"ha resource ban postgresql {name}")
+        mark_sole_copy(cluster, kept)
+        client.await_writes()
+        cluster.run_on_all("ha-postgresql copy", [second, other])
+        cluster.run(kept, "ha resource clear postgresql")
+        assert await_recovery(cluster) == kept
+
+
+@pytest.mark.release  # The gate has three new servers, of which one is promoted by hand.
+def test_a_pair_with_an_earlier_timeline_promotes_neither_a_new_copy_nor_a_stray() -> None:
+    with in_use(images.with_product(recipe.servers()), 2) as cluster:
+        promote = f"touch {FOLDER}/main/standby.signal && {CONTROL} start && {CONTROL} promote"
+        cluster.run("n1", f"systemctl stop postgresql@15-main && {promote}")
+        cluster.run_on_all(OMIT_FOLDER)
+        for name in cluster.nodes:
+            assert "include_dir" in cluster.run("n1", "! ha-postgresql setup n2")
+            assert "n1" in primaries(cluster)
+            cluster.run(name, INCLUDE_FOLDER)
+        recipe.prepare(cluster)
+
+        cluster.run("n1", f"echo \"synchronous_standby_names = ''\" >{SETTINGS}/conf.d/zzz.conf")
+        cluster["n1"].write("/root/pair.yaml", recipe.configuration("n1 n2"))
+        cluster.run("n1", "ha apply --merge --no-wait pair.yaml")
+        await_problem(cluster, "n1", "zzz.conf")
+        await_problem(cluster, "n1", "has never streamed")
+        assert primaries(cluster) == []
+
+        # With its parent's history file in an archive, the agent's own timeline gets no signature.
+        cluster.run("n1", f"mkdir /srv/wal && grep -v '^#' {FOLDER}/main/pg_wal/*2.history >/srv/wal/00000002.history")
+        cluster.run("n1", f"echo \"restore_command = 'cp /srv/wal/%f %p'\" >{SETTINGS}/conf.d/zzz.conf")
+        cluster.run("n1", f"{CONTROL} reload")
+        assert await_healthy(cluster) == "n1"
+        assert "# promotion" not in cluster.run("n1", f"cat {FOLDER}/main/pg_wal/00000003.history")
+        await_no_warning(cluster)
+        query(cluster, "n1", "CREATE TABLE orders AS SELECT 1")
+
+        # The primary goes on alone beside a stray, also after a restart.
+        cluster.run("n2", f"{CONTROL} promote")
+        await_problem(cluster, "n1", STRAY)
+        query(cluster, "n1", "INSERT INTO orders VALUES (2)")
+        cluster.run("n1", "ha resource stop postgresql && ha resource start --no-wait postgresql")
+        assert wait_until(lambda: primaries(cluster), TIMEOUT_S, every=1, what="a primary") == ["n1"]
+        cluster.run("n2", "ha-postgresql copy")
+        await_recovery(cluster)
+        wait_until(lambda: not sole_copies(cluster, "n1"), TIMEOUT_S, every=1, what="the end of the mark")
+
+        # Without a mark, the operator must choose.
+        cluster.run("n1", "ha resource stop postgresql")
+        cluster.run("n2", f"{promote} && {CONTROL} stop && {promote} && {CONTROL} stop")
+        cluster.run("n1", "ha resource start --no-wait postgresql")
+        await_problem(cluster, "n1", "--node n1 --name postgresql-sole-copy")
+        assert primaries(cluster) == []
+        mark_sole_copy(cluster, "n1")
+        assert wait_until(lambda: primaries(cluster), TIMEOUT_S, every=1, what="a primary") == ["n1"]
+        cluster.run("n2", "ha-postgresql copy")
+        await_recovery(cluster)
+        wait_until(lambda: not sole_copies(cluster, "n1"), TIMEOUT_S, every=1, what="the end of the mark")
+
+        cluster.run("n1", f"{OMIT_FOLDER} && {CONTROL} reload")
+        await_problem(cluster, "n1", "include_dir")
+        wait_until(lambda: "n1" not in primaries(cluster), TIMEOUT_S, every=1, what="the demotion")
+        cluster.run("n1", f"{INCLUDE_FOLDER} && ha resource stop postgresql && ha resource start --no-wait postgresql")
+        assert query(cluster, await_recovery(cluster), "SELECT count(*) FROM orders") == "2"
