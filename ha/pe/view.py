@@ -6,7 +6,9 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator
 
-from ha.cib.language.history import CONNECTION_HOST, NOT_INSTALLED
+from lxml.etree import _Element as Element
+
+from ha.cib.language.history import CONNECTION_HOST, NOT_INSTALLED, WITHOUT_DEGRADATION
 from ha.cib.language.values import integer, is_true
 from ha.pe.core.configuration.resources import is_disabled
 from ha.pe.core.reading import read
@@ -27,6 +29,11 @@ def reason_of(failure: FailedOperation) -> str:
     rc = integer(failure.element.get("rc-code")) or 0
     words = "the agent, or what it needs, is not installed there" if rc == NOT_INSTALLED else RC_WORDS.get(rc)
     return failure.element.get("exit-reason") or words or f"exit code {rc}"
+
+
+def is_degraded(entry: Element) -> bool:
+    """Return True for a history entry that is listed as a failure, although its resource runs."""
+    return integer(entry.get("rc-code")) in WITHOUT_DEGRADATION
 
 
 def view_of(cib: bytes, now_s: int) -> Cluster:

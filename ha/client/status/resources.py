@@ -5,9 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
 
-from lxml import etree
-
-from ha.cib.language.history import LAST_FAILURE, WITHOUT_DEGRADATION
+from ha.cib.language.history import LAST_FAILURE
 from ha.cib.language.rules import evaluate
 from ha.cib.language.values import integer
 from ha.client.problems import Problem, error, warning
@@ -20,7 +18,7 @@ from ha.pe.core.kinds.clone import Clone
 from ha.pe.core.status.failcounts import fail_count, has_fail_counts
 from ha.pe.model.cluster import Cluster, FailedOperation, Node, Resource
 from ha.pe.model.roles import Role
-from ha.pe.view import agent_name, is_there, primitives, reason_of
+from ha.pe.view import agent_name, is_degraded, is_there, primitives, reason_of
 
 
 def resource_statuses(cluster: Cluster) -> tuple[ResourceStatus, ...]:
@@ -161,7 +159,7 @@ def _failures(cluster: Cluster, skipped: Collection[str]) -> Iterator[Problem]:
     for failure in (each for each in cluster.failed if each.resource_id not in skipped):
         resource = cluster.find(failure.resource_id)
         name = failure.resource_id if resource is None else resource.xml_id
-        if _is_degraded(failure.element):
+        if is_degraded(failure.element):
             yield from _degradation(name, failure)
             continue
         by_reason = failed.setdefault((name, str(failure.element.get("operation"))), {})
@@ -173,16 +171,12 @@ def _failures(cluster: Cluster, skipped: Collection[str]) -> Iterator[Problem]:
         yield warning("operation-failed", [name, task], f"{task} of {name} failed {places}", remedy, among=names)
 
 
-def _is_degraded(entry: etree._Element) -> bool:
-    return integer(entry.get("rc-code")) in WITHOUT_DEGRADATION
-
-
 def _degradation(name: str, failure: FailedOperation) -> Iterator[Problem]:
     """Yield a warning while the result is the instance's latest, or that of a monitor that still runs."""
     history = failure.element.getparent()
     entries = [] if history is None else [each for each in history if not each.get("id", "").endswith(LAST_FAILURE)]
     latest = max((integer(each.get("call-id")) or 0 for each in entries if each.get("interval") == "0"), default=0)
-    if any(_is_degraded(each) and (integer(each.get("call-id")) or 0) >= latest for each in entries):
+    if any(is_degraded(each) and (integer(each.get("call-id")) or 0) >= latest for each in entries):
         text = f"{name} is degraded on {failure.node.name}: {reason_of(failure)}"
         remedy = "fix the cause; the warning ends with the next monitor"
         yield warning("resource-degraded", [name, failure.node.name], text, remedy)

@@ -279,6 +279,14 @@ def test_the_outcome_lists_failures_and_stopped_resources():
     assert ([step.resource for step in progress.done], progress.total) == (["A"], 2)
 
 
+def test_a_degraded_resource_is_a_note_of_the_outcome_and_no_failure():
+    settings = {"nodes": ["n1"], "resources": primitive("A")}
+    plan = msgspec.structs.replace(changes.plan_between(cib(nodes=["n1"]), cib(**settings), NOW), made_at=0)
+    degraded = {"n1": {"A": operation("A", "start", "n1", rc=190, more='exit-reason="slow"')}}
+    outcome = outcome_of(plan, view_of(cib(**settings, history=[degraded]), NOW), 0)
+    assert (outcome.failures, outcome.notes) == ((), ("A is degraded on n1: slow",))
+
+
 def test_applying_the_export_changes_nothing_in_a_cib_that_begins_with_a_comment(file):
     file.write_bytes(file.read_bytes().replace(b"<configuration>", b"<!-- note --><configuration>"))
     before = file.read_bytes()
