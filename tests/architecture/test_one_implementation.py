@@ -13,8 +13,13 @@ import ha
 
 PACKAGE = Path(ha.__file__).parent
 LANGUAGE = PACKAGE / "cib" / "language"
-OTHER_FORMATS = {"directives.py": "the true words", "heartbeat/model/time.py": "a table of time units"}
-"""ha.cf and the stanzas have a syntax of their own, and their readers are in a layer below the CIB."""
+OTHER_FORMATS = {
+    "directives.py": "the true words",
+    "heartbeat/model/time.py": "a table of time units",
+    "postgresql/settings.py": "the true words",
+}
+"""ha.cf and the stanzas have a syntax of their own, and their readers are in a layer below the CIB. PostgreSQL's
+settings have their own too."""
 
 
 def signs_of_a_parser(source):
