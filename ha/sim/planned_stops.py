@@ -156,6 +156,7 @@ class PlannedStops(Swarm):
         cluster.misbehave(Misbehaviour("fails", FAILING, "monitor", home, count=1))
         self.world.run_for(25_000)
         assert self._cib(home).xpath(FAILURES), f"{FAILING} has not failed on {home}"
+        self._change(f"{primitive} meta is-managed=true")  # no failure of an unmanaged resource expires
         ways = ["cleanup", "timeout", "timeout"]
         if fault == "start":
             ways += ["parameter", "parameter"]
@@ -167,7 +168,7 @@ class PlannedStops(Swarm):
             case _:
                 self._change(f"{primitive} params fake=corrected")
         cluster.run_until_idle()
-        self._change(f"{primitive} meta is-managed=true failure-timeout=0")
+        self._change(f"{primitive} meta failure-timeout=0")
         self._settle()
         self._expect_no_failure(home)
 

@@ -56,38 +56,24 @@ def upgrade_one_at_a_time(cluster, devices, longest_lease_s):
             cluster.run(name, "systemctl reload heartbeat")
         if name == cluster.nodes[0]:  # It must get its lease from two peers of the earlier release.
             await_feeding(cluster, devices, after=time.time() + longest_lease_s)
-            stop_one_in_maintenance(cluster, devices, name)
+            stop_in_maintenance(cluster, devices, name)
 
 
-def check_that_no_wait_fences(cluster, devices, name):
-    assert devices.last_fed(cluster[name]) is None and devices.fired == [], "the watchdog is not disarmed"
+def stop_in_maintenance(cluster, devices, name, *, then_all=False):
+    """Stop a node that leaves its services running, and maybe the others after it. No service may stop or move."""
     peer = next(each for each in cluster.nodes if each != name)
-    assert "can fence" in cluster.run(peer, f"! stonith_admin --reboot {name}")
-    assert f"ha fencing confirm {name}" in cluster[peer].run("ha status", check=False).stdout
-
-
-def stop_one_in_maintenance(cluster, devices, name):
+    stopped = cluster.nodes if then_all else [name]
+    cluster.witness.unfenceable.add(name)
     with cluster.disturbing():
         cluster.run(name, f"{MAINTENANCE} true && crm_resource --wait && systemctl stop heartbeat")
-        check_that_no_wait_fences(cluster, devices, name)
-        cluster.run(name, "systemctl start heartbeat")
+        assert f"can fence {name}" in cluster.run(peer, f"! stonith_admin --reboot {name}")
+        if then_all:
+            cluster.run(peer, "ha cluster stop --all")
+        wait_until(lambda: not any(devices.last_fed(cluster[each]) for each in stopped), TIMEOUT_S, what="disarming")
+        assert devices.fired == []
+        cluster.run_on_all("systemctl restart heartbeat", stopped)
         cluster.settle()
         cluster.run(name, f"{MAINTENANCE} false")
-
-
-def stop_all_in_maintenance(cluster, devices):
-    """The group's node stops last, without quorum. The others start again before it."""
-    last = cluster.group_node()
-    others = [name for name in cluster.nodes if name != last]
-    with cluster.disturbing():
-        cluster.run(last, f"{MAINTENANCE} true && ha cluster stop --all")
-        cluster.run_on_all("systemctl start heartbeat", others)
-        wait_until(lambda: cluster.status(others[0])["quorum"], TIMEOUT_S, every=0.5, what="the others have quorum")
-        check_that_no_wait_fences(cluster, devices, last)
-        cluster.run(last, "systemctl start heartbeat")
-        cluster.settle()
-        cluster.run(last, f"{MAINTENANCE} false")
-    assert cluster.group_node() == last
 
 
 def kill_worker(machine, worker):
@@ -161,7 +147,7 @@ def check_that_only_a_mute_node_is_reset(cluster, devices):
 @pytest.mark.parametrize("layer", LAYERS)
 def test_a_mute_node_is_reset_and_no_healthy_one(layer):
     with fencing_itself(layer) as (cluster, devices):
-        stop_all_in_maintenance(cluster, devices)
+        stop_in_maintenance(cluster, devices, cluster.group_node(), then_all=True)
         check_that_only_a_mute_node_is_reset(cluster, devices)
 
 

@@ -8,6 +8,7 @@ from ha.machine import Send
 from ha.sim.cluster import Cluster
 from ha.sim.configuration import to_xml
 from ha.sim.stack import make_world
+from ha.sim.verdicts import Verdicts
 from ha.stonith.msg import ConfirmFenced, Fenced, FencingStatus, GetFencingStatus, SelfFencers
 from tests.sim.planted import Plant, Planted
 
@@ -68,6 +69,9 @@ def test_stopping_all_nodes_resets_nobody_and_the_service_waits_for_a_confirmati
     assert not any(cluster.node(name).processes for name in NODES)
     cluster.go_on_without_n3()
     assert (cluster.resets(), cluster.places()["web"]) == ([], ["n3"])
+    problems = Verdicts(cluster.world).status_on(cluster.node("n1")).problems
+    remedy = "bring it back; or make sure that it is powered off, then: ha fencing confirm n3"
+    assert remedy in [each.remedy for each in problems]
     cluster.power_off("n3")
     cluster.ask("n1", "stonithd", ConfirmFenced(request_id="confirm", target="n3"), Fenced)
     cluster.run(3)

@@ -1,8 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Deliberate bugs in the clean stop of a node. The swarm must find each of them."""
 
+from unittest import mock
+
 from msgspec.structs import replace
 
+from ha.crm.core.dc import history
 from ha.crm.msg import WatchdogWithdrawn, WithdrawWatchdog
 from ha.lrm.msg import History
 from ha.machine import Received, Send
@@ -36,9 +39,13 @@ class UnhelpfulCrmd(Planted):
 
 
 class ResentfulCrmd(Planted):
-    """Takes the past failures in lrmd's history for the present state."""
+    """Takes the past failures in lrmd's history for the present state, and records them over later results."""
 
     worker = "crmd"
+
+    def step(self, event, now):
+        with mock.patch.object(history, "is_outdated", lambda record, failure: False):
+            return super().step(event, now)
 
     def filter_event(self, event):
         if not (isinstance(event, Received) and isinstance(event.message, History)):
@@ -50,5 +57,5 @@ class ResentfulCrmd(Planted):
 PLANTS = (
     Plant("a watchdog is disarmed without a withdrawal", SecretiveStonith, "single instance", likely=20_000_000),
     Plant("quorum ends before the last node withdraws", UnhelpfulCrmd, PLANNED_STOP, likely=20_000_011),
-    Plant("a cleared failure is reported again", ResentfulCrmd, PLANNED_STOP, likely=20_000_036),
+    Plant("a cleared failure is reported again", ResentfulCrmd, PLANNED_STOP, likely=20_000_008),
 )

@@ -325,6 +325,18 @@ def test_a_monitor_that_fails_again_within_a_second_is_recorded():
         assert bool(list(cluster.r1.failures())) is bool(rc)
 
 
+def test_a_join_does_not_bring_back_the_cleared_failure_of_a_monitor_that_has_recovered():
+    cluster = Cluster()
+    start, monitor = cluster.on_r1("start"), {"interval_ms": 10_000, "user_data": cluster.key(), "call_id": 90}
+    failure = cluster.on_r1("monitor", 7, last_rc_change_s=10, **monitor)
+    success = cluster.on_r1("monitor", last_rc_change_s=20, **monitor)
+    cluster.dc.history.clear_failure("r1", "web")
+    results = [start, replace(failure, is_past=True), success]
+    history = RemoteHistory(begun=SessionBegun(node="r1", session="s1"), results=results, running=[])
+    cluster.join("n2", [cluster.result(R1, "start")], [history])
+    assert "web_last_failure_0" not in cluster.r1.resources["web"].operations
+
+
 def test_a_join_adds_to_the_history_of_a_known_session():
     cluster = Cluster()
     cluster.on_r1("start")
