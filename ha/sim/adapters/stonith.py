@@ -33,6 +33,7 @@ from ha.stonith.model.execution import (
     RunFenceAgent,
 )
 from ha.stonith.model.sbd import FindSbdWatchers, SbdWatchers
+from ha.stonith.model.sbd_slot import ReadSbdSlotName
 from ha.stonith.model.sbd_timeout import ReadSbdMsgwait
 
 MEMORY = "fence spool"
@@ -95,7 +96,10 @@ def serve(world: World, process: Process, operation: str, request: object) -> No
         case FindSbdWatchers():
             disks = process.host.memory.get(SBD_DISKS, frozenset())
             assert isinstance(disks, frozenset)
-            process.finish(operation, SbdWatchers(Daemon(watched=disks)))
+            slots = frozenset((disk, 0) for disk in disks)
+            process.finish(operation, SbdWatchers(Daemon(watched=disks, slots=slots)))
+        case ReadSbdSlotName():
+            process.finish(operation, process.host.name)
         case ReadSbdMsgwait():
             process.finish(operation, SBD_MSGWAIT_S)
         case _:
@@ -153,6 +157,7 @@ REQUESTS: tuple[type, ...] = (
     RunFenceAgent, AwaitFenceAgent, KillFenceAgent, DropFenceJob, KeepFenceRecord, AdoptFenceAgents, ReadFenceMetadata,
     FindSbdWatchers,
     ReadSbdMsgwait,
+    ReadSbdSlotName,
 )  # fmt: skip
 
 SERVICES: dict[type, Service] = dict.fromkeys(REQUESTS, serve)
