@@ -1,11 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Deliberate bugs in the clean stop of a node. The swarm must find each of them."""
 
-from unittest import mock
-
 from msgspec.structs import replace
 
-from ha.crm.core.dc import history
 from ha.crm.msg import WatchdogWithdrawn, WithdrawWatchdog
 from ha.lrm.msg import History
 from ha.machine import Received, Send
@@ -39,18 +36,18 @@ class UnhelpfulCrmd(Planted):
 
 
 class ResentfulCrmd(Planted):
-    """Takes the past failures in lrmd's history for the present state, and records them over later results."""
+    """Takes the past failures in lrmd's history for the latest results."""
 
     worker = "crmd"
-
-    def step(self, event, now):
-        with mock.patch.object(history, "is_outdated", lambda record, failure: False):
-            return super().step(event, now)
 
     def filter_event(self, event):
         if not (isinstance(event, Received) and isinstance(event.message, History)):
             return event
-        results = [replace(each, is_past=False) for each in event.message.results]
+        results = event.message.results
+        latest_s = max((each.last_rc_change_s for each in results), default=0) + 1
+        results = [
+            replace(each, is_past=False, last_rc_change_s=latest_s) if each.is_past else each for each in results
+        ]
         return replace(event, message=replace(event.message, results=results))
 
 
