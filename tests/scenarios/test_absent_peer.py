@@ -11,7 +11,7 @@ from ha.machine import Execute, Send
 from ha.sim.agents import Misbehaviour
 from ha.sim.cluster import Cluster
 from ha.sim.configuration import to_xml
-from ha.sim.guarantees import OneQuorum
+from ha.sim.guarantees import EqualCibs, OneQuorum
 from ha.sim.power import SwitchFault
 from ha.sim.stack import make_world
 from ha.sim.world import Watcher
@@ -211,6 +211,24 @@ def test_the_node_that_was_last_does_not_start_beside_a_peer_that_has_gone_on():
     pair.world.register.unreachable = {"n1"}
     pair.run()
     assert pair.story.events == ["fence n2", "start on n1", "fence n1", "start on n2"]
+
+
+def test_a_peer_that_has_gone_on_without_the_tie_breaker_is_switched_off_and_not_rebooted():
+    pair = Pair(REGISTER)
+    pair.cut_power()
+    pair.world.register.unreachable = {"n1"}
+    pair.start(["n1"])
+    pair.run()
+    assert pair.go_on_without(["n2"], "n1") == "done"
+    pair.run(3)
+    pair.cut("n1", "n2")
+    # Each node has quorum by its own node list, and writes its own CIB, until n2 has fenced n1.
+    for checker in (OneQuorum, EqualCibs):
+        next(each for each in pair.world.watchers if isinstance(each, checker)).armed = False
+    pair.start(["n2"])
+    pair.run(3 * WAIT_S)
+    assert pair.story.events == ["fence n2", "start on n1", "fence n1", "start on n2"]
+    assert not pair.node("n1").powered
 
 
 def test_setting_the_option_on_a_node_that_runs_alone_fences_nobody():

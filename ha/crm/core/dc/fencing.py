@@ -49,7 +49,7 @@ class FencingRequest(Struct):
 class Fencing:
     def __init__(self, local: LocalState, shared: SharedParts, losses: Losses, confirmations: Confirmations) -> None:
         self._context, self._membership, self._configuration = local.context, local.membership, local.configuration
-        self._timeline = local.timeline
+        self._timeline, self._cold_start = local.timeline, local.cold_start
         self._status, self._fail_counts, self._triggers = shared.status, shared.fail_counts, shared.triggers
         self._cib, self._transition = shared.cib, shared.transition
         self._losses, self._confirmations = losses, confirmations
@@ -126,7 +126,8 @@ class Fencing:
         On the built-in layer with a tie-breaker, that is how an operator lets it go on (`ha.ccm.core.forced_quorum`).
         """
         settings, view = self._context.settings, self._membership.required_view()
-        is_awaited = view.needs_proof and node_key(node) in view.votes.keys() - view.names()
+        is_absent_peer = len(view.votes) == 2 and node_key(node) in view.votes.keys() - view.names()
+        is_awaited = is_absent_peer and (view.needs_proof or self._cold_start.has_never_met(node_key(node)))
         return is_awaited and settings.has_tie_breaker and settings.layer != "corosync"
 
     def _remote_target(self, node: str) -> RemoteTarget | None:
