@@ -4,7 +4,8 @@
 run           the entry point
 model         the report's records
 source        the CIB and the settings to rehearse, from the cluster or a file
-pool          the worker processes
+worker        a process that plays cases
+pool          starts the workers, and distributes the cases
 cases         plays one case
 pair          asks the controller what one of two nodes keeps; also for `ha fencing status`
 excerpts      the part of a large CIB that one resource's failure concerns

@@ -1,104 +1,119 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The worker processes of a rehearsal. They run at the lowest priority, and end with their parent.
+"""Starts the worker processes of a rehearsal, and distributes the cases among them.
 
-They are spawned, not forked, because the caller may have threads.
+Each worker is a new interpreter that runs only `worker.serve`. multiprocessing has no such way to start one: it either
+forks, which is unsafe if the caller has threads, or runs the caller's main module again, with all that a script does.
 """
 
 from __future__ import annotations
 
-import atexit
 import contextlib
-import functools
-import gc
-import multiprocessing
 import os
 import pickle
-import signal
-import threading
-import zlib
+import selectors
+import socket
+import subprocess
+import sys
 from collections.abc import Iterator, Sequence
-from concurrent.futures import ProcessPoolExecutor
-from multiprocessing.shared_memory import SharedMemory
+from typing import cast
 
-from ha.client.forecast.baseline import Baseline, settle
-from ha.client.rehearsal.cases import Fault, Stage
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.client.forecast.baseline import Baseline
+from ha.client.rehearsal.cases import Fault
 from ha.client.rehearsal.model import Case
 from ha.client.rehearsal.source import Source
+from ha.client.rehearsal.worker import Request, Settle, send, serve
 
 MAX_WORKERS = 4
 """The default limit on worker processes. Each holds its own copies of the CIB."""
-_LOWEST_PRIORITY = 19
+_PROGRAM = f"import sys; sys.path[:] = sys.argv[1:]; from {serve.__module__} import serve; serve()"
+"""The caller may have extended its search path to find this package."""
 
 
 class Pool:
-    """Plays cases in worker processes. The methods raise CibError, and BrokenProcessPool if a worker dies."""
+    """Plays cases in worker processes. The methods raise CibError, and ClientError if a worker fails."""
 
     def __init__(self, workers: int | None) -> None:
-        count = workers or min(MAX_WORKERS, len(os.sched_getaffinity(0)))
-        self._executor = ProcessPoolExecutor(count, multiprocessing.get_context("spawn"), _start_worker)
+        self._limit = workers or min(MAX_WORKERS, len(os.sched_getaffinity(0)))
+        self._workers: list[_Worker] = []
         self._cleanup = contextlib.ExitStack()
 
     def close(self) -> None:
-        """Drop the cases that have not begun, and wait for the workers to exit."""
-        with self._cleanup:
-            self._executor.shutdown(cancel_futures=True)
+        """End the workers, also in the middle of a case."""
+        self._cleanup.close()
 
     def settle(self, source: Source, now_s: int) -> Baseline:
         """Return the idle cluster."""
-        with _interrupts_deferred():
-            future = self._executor.submit(settle, source.cib, source.settings, now_s)
-        return future.result()
+        (worker,) = self._running(1)
+        worker.send(Settle(source.cib, source.settings, now_s))
+        return cast("Baseline", worker.receive())
 
     def play(self, baseline: Baseline, faults: Sequence[Fault]) -> Iterator[Case]:
-        """Yield the cases in the order of `faults`. Each worker reads the baseline once, from shared memory."""
-        packed = zlib.compress(pickle.dumps(baseline), 1)
-        with _interrupts_deferred():
-            shared = SharedMemory(create=True, size=len(packed))
-            self._cleanup.callback(shared.unlink)
-            with contextlib.closing(shared):
-                _buffer(shared)[:] = packed
-            futures = [self._executor.submit(_play, shared.name, fault) for fault in faults]
-        return (future.result() for future in futures)
+        """Yield the cases in the order of `faults`. Each worker gets the baseline once, and one fault at a time."""
+        waiting = enumerate(faults)
+        finished: dict[int, Case] = {}
+        busy = self._cleanup.enter_context(selectors.DefaultSelector())
+
+        def assign_next(worker: _Worker) -> None:
+            if task := next(waiting, None):
+                position, fault = task
+                worker.send(fault)
+                busy.register(worker.connection, selectors.EVENT_READ, (worker, position))
+
+        for worker in self._running(min(self._limit, len(faults))):
+            worker.send(baseline)
+            assign_next(worker)
+        for wanted in range(len(faults)):
+            while wanted not in finished:
+                for key, _ in busy.select():
+                    worker, position = busy.unregister(key.fileobj).data
+                    finished[position] = cast("Case", worker.receive())
+                    assign_next(worker)
+            yield finished.pop(wanted)
+
+    def _running(self, count: int) -> list[_Worker]:
+        """Return that many workers, and start those that are missing."""
+        with ClientError.wrapping(OSError, Exit.OS_ERROR, "cannot start a worker of the rehearsal: "):
+            while len(self._workers) < count:
+                self._workers.append(_Worker(self._cleanup))
+        return self._workers[:count]
+
+
+class _Worker:
+    """A worker process, which runs until `cleanup` is closed."""
+
+    def __init__(self, cleanup: contextlib.ExitStack) -> None:
+        self.connection, theirs = map(cleanup.enter_context, socket.socketpair())
+        self.connection.setblocking(True)  # the caller may have set a default timeout
+        self._answers = cleanup.enter_context(self.connection.makefile("rb"))
+        with theirs:
+            # In a process group of its own, the worker gets no Ctrl-C, and so prints no traceback for it.
+            process = cleanup.enter_context(subprocess.Popen(_command_line(), stdin=theirs.fileno(), process_group=0))
+        cleanup.callback(process.kill)
+
+    def send(self, request: Request) -> None:
+        with _reporting_death():
+            send(self.connection, request)
+
+    def receive(self) -> object:
+        """Return the answer to the last request, or raise the exception that it has caused."""
+        with _reporting_death():
+            answer = pickle.load(self._answers)
+        if isinstance(answer, Exception):
+            raise answer
+        return answer
+
+
+def _command_line() -> list[str]:
+    inherited = {"-B": sys.dont_write_bytecode, "-E": sys.flags.ignore_environment, "-s": sys.flags.no_user_site}
+    options = [option for option, is_set in inherited.items() if is_set]
+    return [sys.executable, *options, "-c", _PROGRAM, *map(str, sys.path)]
 
 
 @contextlib.contextmanager
-def _interrupts_deferred() -> Iterator[None]:
-    """Block SIGINT for this context. Workers inherit the mask, so Ctrl-C during their imports prints no traceback."""
-    before = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
+def _reporting_death() -> Iterator[None]:
     try:
         yield
-    finally:
-        signal.pthread_sigmask(signal.SIG_SETMASK, before)
-
-
-def _start_worker() -> None:
-    os.setpriority(os.PRIO_PROCESS, 0, _LOWEST_PRIORITY)
-    signal.signal(signal.SIGINT, signal.SIG_DFL)
-    signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGINT})
-    gc.disable()  # `_play` collects between the cases
-    atexit.register(gc.freeze)  # or the interpreter would take the whole model apart before it exits
-    threading.Thread(target=_exit_with_parent, daemon=True).start()
-
-
-def _exit_with_parent() -> None:
-    parent = multiprocessing.parent_process()
-    assert parent is not None
-    parent.join()
-    os._exit(1)
-
-
-def _buffer(shared: SharedMemory) -> memoryview:
-    assert shared.buf is not None, "it is open"
-    return shared.buf
-
-
-@functools.lru_cache(maxsize=1)
-def _stage(shared_name: str) -> Stage:
-    with contextlib.closing(SharedMemory(shared_name)) as shared:
-        baseline = pickle.loads(zlib.decompress(_buffer(shared)))
-    return Stage(baseline)
-
-
-def _play(shared_name: str, fault: Fault) -> Case:
-    gc.collect(0)  # all that the previous task allocated is still in the youngest generation
-    return _stage(shared_name).play(fault)
+    except (ConnectionError, EOFError, pickle.UnpicklingError) as error:
+        raise ClientError(Exit.OS_ERROR, "a worker of the rehearsal has died; is memory short?") from error

@@ -8,7 +8,6 @@ import itertools
 import math
 import time
 from collections.abc import Callable
-from concurrent.futures.process import BrokenProcessPool
 
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
@@ -35,9 +34,11 @@ def rehearse(
 
     `content` is a YAML form, which is applied to a copy of the cluster's CIB if there is one, or a whole CIB as XML.
     Without it, the running cluster or CIB_file is rehearsed. `on_progress` receives the numbers of finished and of all
-    cases; an exception from it cancels the rehearsal. The work is done in spawned processes, so the main module of the
-    caller must be safe to import.
+    cases; an exception from it cancels the rehearsal. The work is done in up to `workers` other processes, which run
+    none of the caller's code.
     """
+    if workers is not None and workers < 0:
+        raise ClientError(Exit.USAGE, f"invalid number of workers {workers}: expected 1 or more")
     source = read_source(root, content)
     check_names(source.expectations, source.nodes, source.resource_ids)
     _check_size(source, lose)
@@ -56,8 +57,6 @@ def rehearse(
                 report_progress(len(cases), len(faults))
     except CibError as error:
         raise ClientError(Exit.DATA_ERROR, f"the CIB cannot be used: {error}") from error
-    except BrokenProcessPool as error:
-        raise ClientError(Exit.OS_ERROR, "a worker of the rehearsal has died; is memory short?") from error
     return _report(source, baseline, cases)
 
 

@@ -4,8 +4,6 @@
 from __future__ import annotations
 
 import json
-import multiprocessing
-import os
 import time
 
 import pytest
@@ -14,7 +12,6 @@ from msgspec.structs import replace
 
 from ha.cli.ha.root_group import main
 from ha.client import configuration
-from ha.client.errors import ClientError
 from ha.client.forecast.baseline import settle
 from ha.client.rehearsal.cases import Fault, Stage, resource_faults
 from ha.client.rehearsal.expectations import judge_line, losses_of
@@ -381,17 +378,3 @@ def test_worker_processes_give_the_same_cases(short_path, source_of):
     baseline = settle(source.cib, source.settings, NOW_S)
     faults = [*(Fault((node,)) for node in NODES), *resource_faults(baseline)]
     assert list(cases) == list(map(Stage(baseline).play, faults))
-
-
-@pytest.mark.heavy
-def test_workers_have_the_lowest_priority_and_end_when_the_run_is_cancelled(short_path):
-    priorities = []
-
-    def cancel(done, total):
-        if done:
-            priorities.extend(os.getpriority(os.PRIO_PROCESS, each.pid) for each in multiprocessing.active_children())
-            raise ClientError(1, "cancelled")
-
-    with pytest.raises(ClientError, match="cancelled"):
-        rehearse(Root.choose(str(short_path)), form_of(sections()), workers=1, on_progress=cancel)
-    assert (priorities, multiprocessing.active_children()) == ([19], [])
