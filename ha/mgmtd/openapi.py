@@ -15,11 +15,14 @@ from litestar.routes import HTTPRoute
 from litestar.serialization import encode_json
 
 from ha import __version__
+from ha.client.rehearsal.model import Reason
 from ha.mgmtd.errors import Failure
 from ha.mgmtd.security.access import PUBLIC, needed_role
 
 YAML = "application/yaml"
 
+_EARLIER_SCHEMAS = (Reason,)
+"""No route has these types any more, but programs use the classes that are generated from them."""
 _EXAMPLE = "resources:\n  web: {agent: Dummy}\n"
 _BEARER = {"type": "http", "scheme": "bearer", "description": "A token from `ha web token create`."}
 _ERRORS = {"400": "The request is invalid.", "429": "Too many requests.", "default": "Any other error."}
@@ -74,7 +77,8 @@ def openapi_routes(routers: Sequence[Router]) -> Router:
 
 def _complete(document: dict[str, Any], routes: list[HTTPRoute]) -> None:
     """Add the role and the common errors to each operation."""
-    (failure,), schemas = msgspec.json.schema_components([Failure], ref_template="#/components/schemas/{name}")
+    types = [Failure, *_EARLIER_SCHEMAS]
+    (failure, *_), schemas = msgspec.json.schema_components(types, ref_template="#/components/schemas/{name}")
     components = document.setdefault("components", {})
     components.setdefault("schemas", {}).update(schemas)
     components["securitySchemes"] = {"bearer": _BEARER}

@@ -13,6 +13,13 @@ from ha.client.forecast.record import DOWN as DOWN
 from ha.client.problems import Problem
 
 
+class Reason(Struct, frozen=True):
+    """Why a resource does not run, as release 0.3.0 described it. A report now has a Problem, with these fields too."""
+
+    text: str
+    remedy: str = ""
+
+
 class Survival(Struct, frozen=True):
     """What `node` does if it loses `peer`. Its fields are part of the JSON of `ha fencing status`."""
 
