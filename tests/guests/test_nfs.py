@@ -113,7 +113,8 @@ def roll_with_a_slow_resync(cluster: Cluster, client: Client) -> None:
     server, standby = roles(cluster)
     boots = {node: cluster.guests.boots(node) for node in NODES}
     cluster.run(server, "drbdadm pause-sync nfs")
-    cluster.follow("nfs.md", "Patch the nodes", "What a client sees", on=standby)
+    primary_last = {"--reboot": "--reboot --primary-last"}
+    cluster.follow("nfs.md", "Patch the nodes", "What a client sees", on=standby, changes=primary_last)
     cluster.guests.await_boot(standby, after=boots[standby])
     cluster.wait(lambda: cluster.guests.run(server, "drbdadm cstate nfs") == "PausedSyncS", "the resync is pending")
     goal = client.written() + RECORDS_DURING_RESYNC

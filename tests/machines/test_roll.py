@@ -16,6 +16,7 @@ NOTE_TIME = "date +%s.%N >>/lab/times"
 PATCH = f"hostname >>/lab/patched && test ! -e /root/broken && ! pgrep nginx && {NOTE_TIME} && apt-get --yes upgrade"
 READY = f"hostname >>/lab/ready && {NOTE_TIME}"
 ROLL = f"ha cluster roll --reboot --ready '{READY}' -- '{PATCH}'"
+ROLL_PRIMARY_LAST = ROLL.replace("--reboot", "--reboot --primary-last")
 DATABASE = """
 resources: {db: {agent: "ocf:heartbeat:Stateful", promotable: true}}
 constraints: [location: {resource: db, node: n2, role: Promoted, score: 3}]
@@ -60,14 +61,16 @@ def test_two_nodes_reboot_after_a_failed_command_and_the_primary_comes_last():
         forbid_root_login(cluster.machines)
         cluster["n1"].write("/root/db.yaml", DATABASE)
         cluster.run("n1", "ha apply --merge db.yaml && touch /root/broken")
+        by_default = cluster.run("n1", "ha cluster roll --reboot --dry-run")
+        assert "For each of n2, n1, in this order" in by_default and "db may switch over twice" in by_default
         assert_a_roll_excludes_others_until_it_is_killed(cluster)
         with fetching(cluster) as client, cluster.disturbing(*cluster.nodes):
-            output = cluster.run("n1", f"! {ROLL}", ROLL_TIMEOUT_S)
+            output = cluster.run("n1", f"! {ROLL_PRIMARY_LAST}", ROLL_TIMEOUT_S)
             assert "stopped at n1: the command failed with exit code 1" in output
             assert [each.boots for each in cluster.machines] == [1, 1]
             assert [each["state"] for each in cluster.status("n1")["nodes"]] == ["standby", "online"]
 
-            output = cluster.run("n1", f"rm /root/broken && {ROLL}", ROLL_TIMEOUT_S)
+            output = cluster.run("n1", f"rm /root/broken && {ROLL_PRIMARY_LAST}", ROLL_TIMEOUT_S)
             assert "Not begun yet: n2." in output and "This machine reboots now, and n2 continues the roll" in output
             for machine in cluster.machines:
                 machine.await_boot(after=1)
@@ -124,9 +127,10 @@ def test_the_package_is_upgraded_in_place(release):
 
 
 @pytest.mark.release  # The gate has the records in tests/unit/roll, and both releases in test_upgrades.py.
-def test_a_roll_is_continued_by_release_0_3_0_and_the_other_way_round():
+@pytest.mark.parametrize("release", [each for each in images.PACKAGED_RELEASES if each != "0.2.0"])
+def test_a_roll_is_continued_by_an_earlier_release_and_the_other_way_round(release):
     roll = "ha cluster roll --in-place -- 'test -e /lab/fixed-$(hostname)'"
-    with serving("heartbeat", image_for("heartbeat", "0.3.0"), count=2) as cluster:
+    with serving("heartbeat", image_for("heartbeat", release), count=2) as cluster:
         deliver_package(cluster["n1"])
         with fetching(cluster) as client, cluster.disturbing():
             cluster.run("n1", f"{INSTALL} && ha resource set nginx --meta is-managed=false")  # a problem that lasts

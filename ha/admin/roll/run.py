@@ -13,7 +13,7 @@ from ha.admin.roll.cluster import LiveCluster
 from ha.admin.roll.handover import Handover
 from ha.admin.roll.hosts import Hosts
 from ha.admin.roll.job import Job, continued
-from ha.admin.roll.order import double_switchovers, pending
+from ha.admin.roll.order import avoidable_switchovers, double_switchovers, pending
 from ha.admin.roll.replicas import Instance, last_replica_warnings
 from ha.admin.roll.steps import Event, Steps, describe_obstacles, objection_to
 from ha.client.errors import ClientError, caused_by
@@ -76,13 +76,16 @@ class Roll:
             order, successor, why_last = self._feasible(job, record, best)
         except ClientError as error:
             raise _unchanged(error) from error
+        is_last_by_choice = job.this_node_last and order != best
+        avoidable = avoidable_switchovers(best, own, instances) if is_last_by_choice else {}
         if successor and not successor.later and best[-1] != own:
             job = replace(job, this_node_last=True)  # as announced, whatever the nodes can do at its turn
         if why_last:
             remedy = f"To take the promoted instances last, run the command on {best[-1]}"
             warnings.append(f"{own} comes last, because {why_last}. {remedy}")
         if not job.in_place:
-            warnings += double_switchovers(order, absences)
+            warnings += avoidable.values()
+            warnings += double_switchovers(order, absences, except_for=avoidable)
             warnings += (text for node in order for text in last_replica_warnings(instances, node))
         return RollPlan(job, record, tuple(order), successor, tuple(warnings), promoted)
 
@@ -112,7 +115,7 @@ class Roll:
         if not begun or begun.node != own:
             order = [*(name for name in order if name != own), own]
         elif later and job.reboot:
-            remedy = f"Run the command on {order[-1]}"
+            remedy = f"Run the command on {order[-1]}" + (", or with --primary-last" if job.this_node_last else "")
             raise ClientError(Exit.UNSAFE, f"the unfinished roll has to reboot {own} next. ", remedy)
         return order, Successor(self._handover.choose(sorted(others))) if others else None
 
@@ -163,7 +166,7 @@ class Roll:
         """Return the node whose turn it is now, and its successor if it is this node."""
         own, promoted = self._hosts.own, {each.node for each in self._cluster.instances() if each.is_promoted}
         absences: Mapping[str, Absence] = {}
-        if len(left) > 1 and promoted.issuperset(left) and record.current is None:
+        if len(promoted.intersection(left)) > 1 and {*promoted, own}.issuperset(left) and record.current is None:
             absences = self._cluster.rehearse(left)
         order: Sequence[str] = pending(record, left, own, promoted, absences)
         if order[0] != own:

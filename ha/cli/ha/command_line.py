@@ -5,8 +5,8 @@
 * An empty argument, as an unset shell variable leaves it, is refused. `ha resource ban web "$NODE"` would otherwise
   ban the resource from the node on which it runs.
 * An option that is given twice with different values gets a warning, because only the last one counts.
-* The verb's own option is refused where it would not count as one: as another option's value, or in a command that is
-  passed on without `--`. A --dry-run there would not prevent the change.
+* The verb's own option is refused as another option's value. In a command that is passed on without `--`, it gets a
+  warning, or is refused if it is meant to prevent the change. A --dry-run there would not do that.
 * A negative score, such as -100 or -INFINITY, is an operand and not an option.
 * A command in the words of pcs or crmsh is answered with the right one.
 * A verb that would work on this cluster is refused while CIB_server or CIB_port addresses another.
@@ -33,6 +33,8 @@ _OTHER_COMMAND = "command"
 """The name of an operand that is another program's command line. It is passed on as it is."""
 _PASSED_ON = ("--yes",)
 """The options of a verb that such a command may contain without `--`. apt-get has it, and ignoring it is safe."""
+_PREVENTING = ("--dry-run", "--help", "--abandon", "--root")
+"""If one of these were passed on, the verb would change a cluster that the user has meant to leave alone."""
 _REPLACED = (("playground", "exec"), ("web", "serve"))
 """The verbs that another program replaces, so that they cannot write a document."""
 _ON_THE_NODE = (
@@ -143,7 +145,7 @@ def _takes_later_options(command: click.Command) -> bool:
 
 
 def _check_misplaced(context: click.Context, words: Sequence[str]) -> None:
-    """Raise click.UsageError for an option that would not count. Warn of one that is taken from another command."""
+    """Raise click.UsageError for an option that would not count. Warn of one that two commands could take."""
     verb, known = context.command, _options(context.command)
     own = {"--dry-run", "--help", *(name for name in known if name.startswith("--"))}
     arguments = [each.name for each in verb.params if isinstance(each, click.Argument)]
@@ -152,11 +154,13 @@ def _check_misplaced(context: click.Context, words: Sequence[str]) -> None:
     for word in remaining:
         name = word.partition("=")[0]
         if operands and not _takes_later_options(verb):
-            if name in own and name not in _PASSED_ON:
+            if name in own and name in _PREVENTING:
                 raise UsageError(
                     f"{name} stands after {operands[0]}, so it would not count as an option of ha. ",
                     f"Write the options of ha first, and then -- before {operands[0]}", context,
                 )  # fmt: skip
+            if name in own and name not in _PASSED_ON:
+                terminal.warn(f"{name} is passed to {operands[0]}; as an option of ha, it must stand before that")
         elif name in known:
             if word == name and not known[name].is_flag and (value := next(remaining, None)) in own:
                 raise click.UsageError(f"{name} has no value: {value} follows it, and is an option itself", context)

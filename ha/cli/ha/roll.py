@@ -16,7 +16,6 @@ from ha.admin.roll.hosts import Hosts
 from ha.admin.roll.job import Job
 from ha.admin.roll.run import Roll, RollPlan
 from ha.admin.roll.steps import Event, Steps
-from ha.cli.ha.changing import ask_to_go_ahead, can_ask
 from ha.cli.ha.command_line import UsageError
 from ha.cli.ha.conventions import Duration, examples, root_option
 from ha.cli.render import json_answer, terminal
@@ -40,16 +39,17 @@ from ha.root import Root
 @click.option("--ready", metavar="COMMAND", help="Repeat this shell command on each node until it succeeds.")
 @click.option("--accept-problems", is_flag=True, help="Continue a roll that has stopped for a new problem.")
 @click.option("--assume-promotion", is_flag=True, help="Go on although no replica has a promotion score yet.")
-@click.option("--this-node-last", is_flag=True, help="Take this node last, even if a database then switches twice.")
+@click.option("--primary-last", is_flag=True, help="Take promoted instances last, even if this node reboots earlier.")
+@click.option("--this-node-last", is_flag=True, help="Take this node last, also without --reboot.")
 @click.option("--abandon", is_flag=True, help="Forget an unfinished roll, and do nothing else.")
 @click.option("--dry-run", is_flag=True, help="Check all nodes, print the steps, and change nothing.")
-@click.option("--yes", "-y", is_flag=True, help="Do not ask on a terminal before the roll begins.")
+@click.option("--yes", "-y", is_flag=True, expose_value=False, help="Has no effect: a roll asks no question.")
 @click.option("--timeout", type=Duration(), default="30min", show_default=True, help="How long to wait for each step.")
 @click.argument("command", nargs=-1, metavar="[-- COMMAND...]")
 @root_option
 def roll(
-    reboot: bool, in_place: bool, ready: str | None, accept_problems: bool, assume_promotion: bool,
-    this_node_last: bool, abandon: bool, dry_run: bool, yes: bool, timeout: float, command: tuple[str, ...], root: Root,
+    reboot: bool, in_place: bool, ready: str | None, accept_problems: bool, assume_promotion: bool, primary_last: bool,
+    this_node_last: bool, abandon: bool, dry_run: bool, timeout: float, command: tuple[str, ...], root: Root,
 ) -> None:  # fmt: skip
     """Patch, reboot or upgrade one node after another, under running services.
 
@@ -57,21 +57,25 @@ def roll(
     and reboots it or reloads Heartbeat. The next node follows when this one is back, `ha status` shows no new problem,
     replicas have caught up, and the --ready command succeeds. A COMMAND of one argument is a line for the shell.
 
-    Nodes with promoted instances come last. When it is this node's turn, another node takes over the roll. With
-    --reboot, the command ends when this machine reboots, so other nodes may remain, unless you add --this-node-last.
+    When it is this node's turn, another node takes over the roll. With --reboot, the command ends when this machine
+    reboots. This node therefore comes last, and exit code 0 means that all others are done. Without --reboot, or with
+    --primary-last, the nodes with promoted instances come last.
 
-    On a terminal, the command asks before it begins. After a failure or an interruption, run the same command again:
-    it skips the nodes that are done.
+    After a failure or an interruption, run the same command again: it skips the nodes that are done.
     """
     if reboot and in_place:
         raise click.UsageError("--in-place excludes --reboot, which would stop the resources on the node")
-    if abandon and (reboot or in_place or ready or accept_problems or assume_promotion or this_node_last or command):
+    if primary_last and (this_node_last or in_place):
+        raise click.UsageError("--primary-last excludes --this-node-last and --in-place, which take this node last")
+    chooses_order = primary_last or this_node_last
+    if abandon and (reboot or in_place or ready or accept_problems or assume_promotion or chooses_order or command):
         raise UsageError("--abandon only forgets an unfinished roll: ", "give it alone")
     if command and not command[0].strip():
         raise click.UsageError("COMMAND is empty, as from an unset shell variable")
     require_running_cluster("ha cluster roll")
     if haresources_mode(root):
         raise ClientError(Exit.UNIMPLEMENTED, "a roll needs the CRM", "with haresources, use hb_standby for each node")
+    this_node_last = this_node_last or (reboot and not primary_last)
     job = Job(command, reboot, in_place, ready or "", timeout, assume_promotion, this_node_last)
     cluster, shell = LiveCluster(root), Shell(root, root.node_name())
     hosts = Hosts(shell, timeout)
@@ -83,10 +87,7 @@ def roll(
             return
         with terminal.progress("checking all nodes"):
             plan = whole.plan(job)
-        asks = bool(plan.order) and not (dry_run or yes) and can_ask()
-        _show_plan(plan, hosts.own, with_steps=dry_run or asks)
-        if asks:
-            ask_to_go_ahead(f"{'reboots' if reboot else 'rolls'} {', '.join(plan.order)}")
+        _show_plan(plan, hosts.own, with_steps=dry_run)
         if not dry_run:
             _run(whole, plan, hosts.own, lambda report: Steps(job, cluster, hosts, report), accept_problems)
 

@@ -42,25 +42,18 @@ def test_the_last_nodes_failure_is_reported_and_its_steps_can_be_repeated():
         assert json.loads(cluster.run("n2", "ha", "status", "--output-as", "json").stdout)["problems"] == []
 
 
-def test_a_roll_asks_on_a_terminal_unless_a_program_calls_it():
+def test_a_roll_asks_nothing_on_a_terminal():
     with running(2, "vm") as cluster:
-        ran = cluster.folder / "ran"
-
-        def on_terminal(*options, answer=b"n\n"):
+        ran, environment = cluster.folder / "ran", control.environment(cluster.layout, "n1")
+        for options in ((), ("--yes", "--this-node-last")):
             ran.unlink(missing_ok=True)
             ours, theirs = pty.openpty()
-            os.write(ours, answer)
+            os.write(ours, b"n\n")
             command = ["ha", "cluster", "roll", "--in-place", *options, "--", f"touch {ran}; false"]
-            environment = control.environment(cluster.layout, "n1")
             subprocess.run(command, env=environment, stdin=theirs, stderr=theirs, timeout=120, check=False)
-            shown = os.read(ours, 4096)
             os.close(ours)
             os.close(theirs)
-            return b"This rolls n2, n1" in shown, ran.exists()
-
-        assert on_terminal() == (True, False)
-        assert on_terminal(answer=b"y\n") == (True, True)
-        assert on_terminal("--yes") == on_terminal("--output-as", "json") == (False, True)
+            assert ran.exists()
 
 
 @pytest.mark.release  # The gate tests the lock in tests/unit/admin.

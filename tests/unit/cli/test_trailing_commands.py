@@ -18,8 +18,7 @@ def normalized(line):
 @pytest.mark.parametrize(("line", "option"), [
     ("cluster roll patch --dry-run", "--dry-run"),
     ("cluster roll --reboot patch now --help", "--help"),
-    ("cluster roll patch --in-place", "--in-place"),
-    ("cluster roll patch --timeout=5min", "--timeout"),
+    ("cluster roll patch --abandon", "--abandon"),
     ("cluster roll patch --dry-run -- more", "--dry-run"),
     ("cluster roll --ready --dry-run", "--ready"),
     ("cluster roll --ready --help -- patch", "--ready"),
@@ -54,6 +53,12 @@ def test_an_unambiguous_line_is_passed_on(line, capsys):
 def test_an_option_that_is_taken_from_the_command_gets_a_warning(line, program, capsys):
     assert normalized(line) == line
     assert f"to pass it to {program}" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("option", ["--in-place", "--timeout=5min", "--reboot", "--primary-last"])
+def test_another_option_is_passed_on_as_in_release_0_3_0_with_a_warning(option, capsys):
+    assert normalized(f"cluster roll patch {option}") == f"cluster roll patch {option}"
+    assert "is passed to patch" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(("words", "dry_run"), [("--dry-run patch", True), ("-- patch --dry-run", False)])

@@ -93,6 +93,27 @@ def test_this_node_comes_last_on_request_and_in_place(job):
     assert world.roll(job) and world.did("command") == ["n3", "n2", "n1"]
 
 
+@pytest.mark.parametrize("nodes", [NODES[:2], NODES])
+def test_a_second_switchover_for_this_nodes_sake_is_announced_with_both_ways_out(nodes):
+    job = replace(REBOOT, this_node_last=True)
+    (warning,) = (each for each in plan_of(world_with(nodes, db="n2"), job).warnings if "twice" in each)
+    assert warning.endswith("run the command on the primary's node n2, or with --primary-last")
+    for plan in (plan_of(world_with(nodes, db="n1"), job), plan_of(world_with(nodes, db="n2"))):
+        assert not any("twice" in each for each in plan.warnings)
+
+
+def test_no_second_switchover_is_announced_if_this_node_cannot_be_promoted():
+    world = world_with(db="n2")
+    world.current_at["n1"], world.next_primaries["db"] = 10_000, ["n3"]
+    assert not any("twice" in each for each in plan_of(world, replace(REBOOT, this_node_last=True)).warnings)
+
+
+def test_two_primaries_keep_their_order_when_this_node_comes_last():
+    world = world_with(a="n2", b="n3")
+    world.next_primaries["a"] = ["n3", "n1"]
+    assert world.roll(replace(REBOOT, this_node_last=True)) and world.did("reboot") == ["n3", "n2", "n1"]
+
+
 def test_this_node_comes_last_if_only_it_reaches_the_primarys_node():
     def choose(candidates, later=()):
         if later:
