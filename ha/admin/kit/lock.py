@@ -4,7 +4,8 @@
 Problem. The lock must work without a running cluster and while nodes reboot, and must end with its command.
 
 Rule. A command takes an flock on its own node, and only then looks at the flocks of the other nodes. So of two commands
-at least one sees the other. The later one gives up at once, and the earlier one waits for that.
+at least one sees the other. The later one gives up at once, and the earlier one waits for that. With
+`run_in_turn`, the later one then waits without its flock, and begins again.
 
 The file names the holder, after the path in /proc of the descriptor that has the flock. The name counts only while that
 descriptor is open, because a roll of release 0.3.0 locks the same file and writes nothing.
@@ -20,13 +21,14 @@ import shlex
 import subprocess
 import threading
 import time
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterator
+from functools import partial
 from typing import TextIO
 
 import msgspec
 
 from ha.admin.kit.peers import on_each, refuse, require_reachable
-from ha.admin.kit.progress import wait_while
+from ha.admin.kit.progress import Report, wait_while
 from ha.admin.kit.server import FOLDER, lock_folder
 from ha.admin.kit.shell import REACH_TIMEOUT_S, Shell, last_line
 from ha.client.errors import ClientError
@@ -39,6 +41,7 @@ WAIT_S = 60
 OPTIONAL_TIMEOUT_S = 10
 """For the answer of a node that the command can do without."""
 LEASE_S = 60
+TURN_POLL_S = 1
 
 _PROBE = f"""
 is_held() {{
@@ -80,6 +83,14 @@ class _State(msgspec.Struct, array_like=True):
     runs_request: bool
 
 
+class _Busy(ClientError):
+    """Another command is at work. `rival` is its entry and the node that shows it, if it has one."""
+
+    def __init__(self, text: str, rival: tuple[Holder, str] | None = None) -> None:
+        super().__init__(Exit.TRY_AGAIN, f"{text}. Nothing was changed: ", "wait until it has ended")
+        self.rival = rival
+
+
 class ClusterLock:
     """Made by `cluster_lock`. Ask the nodes before the command's own checks, which could otherwise be outdated."""
 
@@ -101,43 +112,36 @@ class ClusterLock:
         """Raise ClientError if another command works on one of these nodes. Return those that have not answered."""
         failures: dict[str, ClientError] = {}
 
-        def obstacle() -> str:
+        def obstacle() -> _Busy | None:
             nonlocal failures
-            states, failures = on_each(lambda node: self._probe(node, timeout_s), nodes)
+            states, failures = on_each(lambda node: _probe(self._shell, node, timeout_s), nodes)
             return self._passing_obstacle(states)
 
-        if self._is_held and (text := wait_while(obstacle, self._wait_s)):
-            raise _busy(text)
+        if self._is_held and (busy := wait_while(obstacle, self._wait_s)):
+            raise busy
         return failures
 
-    def _passing_obstacle(self, states: dict[str, _State]) -> str:
-        """Return what is worth waiting for, or "". Raises ClientError for an obstacle that may last long."""
-        others: list[Holder] = []
+    def _passing_obstacle(self, states: dict[str, _State]) -> _Busy | None:
+        """Return what is worth waiting for, or None. Raises ClientError for an obstacle that may last long."""
+        others: list[tuple[Holder, str]] = []
         for node, state in states.items():
             is_ours = state.holder is not None and state.holder.token == self.holder.token
             if is_ours or (self._is_held and node == self._shell.own):
                 self._is_on_a_node = True
             elif state.holder:
-                others.append(state.holder)
+                others.append((state.holder, node))
             elif state.is_locked:
-                raise _busy(f"a roll of release 0.3.0 is running on {node}")
-        if first := min(others, default=None):
+                raise _Busy(f"a roll of release 0.3.0 is running on {node}")
+        if others:
+            first, node = min(others)
+            obstacle = _Busy(str(first), (first, node))
             if first < self.holder:
-                raise _busy(str(first))
-            return str(first)
+                raise obstacle
+            return obstacle
         if busy := ", ".join(node for node, state in states.items() if state.runs_command):
-            raise _busy(f"the command of an earlier roll still runs on {busy}, and writes to {OUTPUT} there")
+            raise _Busy(f"the command of an earlier roll still runs on {busy}, and writes to {OUTPUT} there")
         busy = ", ".join(node for node, state in states.items() if state.runs_request)
-        return busy and f"a request of another command still runs on {busy}"
-
-    def _probe(self, node: str, timeout_s: float) -> _State:
-        for _ in range(2):  # a new holder may be about to write its name
-            output = self._shell.run(node, "sh", data=_PROBE.encode(), timeout_s=timeout_s)
-            with ClientError.wrapping(msgspec.MsgspecError, Exit.PROTOCOL, f"invalid answer from {node}: "):
-                state = msgspec.json.decode(last_line(output), type=_State)
-            if state.holder or not state.is_locked:
-                break
-        return state
+        return _Busy(f"a request of another command still runs on {busy}") if busy else None
 
     def take(self) -> None:
         """Take the flock on this machine, which is enough to keep every later command from beginning."""
@@ -145,8 +149,8 @@ class ClusterLock:
         try:
             lock_folder(root)
             file = self._cleanup.enter_context(root.path(LOCK).open("a", encoding="utf-8"))
-            if text := wait_while(lambda: self._try_flock(file), self._wait_s):
-                raise _busy(text)
+            if busy := wait_while(lambda: self._try_flock(file), self._wait_s):
+                raise busy
             os.ftruncate(file.fileno(), 0)
             name = f"/proc/{os.getpid()}/fd/{file.fileno()} {msgspec.json.encode(self.holder).decode()}\n"
             with contextlib.suppress(OSError):  # a full /run must not prevent a roll or a destroy; the flock counts
@@ -161,13 +165,14 @@ class ClusterLock:
         self._cleanup.close()
         self._is_held = False
 
-    def _try_flock(self, file: TextIO) -> str:
+    def _try_flock(self, file: TextIO) -> _Busy | None:
         try:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:  # also during another node's probe
             own = self._shell.own
-            return self._passing_obstacle({own: self._probe(own, REACH_TIMEOUT_S)}) or f"{LOCK} is locked on {own}"
-        return ""
+            state = _probe(self._shell, own, REACH_TIMEOUT_S)
+            return self._passing_obstacle({own: state}) or _Busy(f"{LOCK} is locked on {own}")
+        return None
 
     def _lease(self, node: str) -> None:
         """Hold the flock of a node from here. It ends with the connection, or LEASE_S after this machine's power."""
@@ -198,7 +203,7 @@ class ClusterLock:
             timer.cancel()  # or Ctrl-C would wait for it
         if not self._is_on_a_node:
             self.check([node])
-            raise _busy(f"{LOCK} cannot be locked on {node}")
+            raise _Busy(f"{LOCK} cannot be locked on {node}")
 
 
 @contextlib.contextmanager
@@ -217,5 +222,38 @@ def cluster_lock(
         yield lock
 
 
-def _busy(text: str) -> ClientError:
-    return ClientError(Exit.TRY_AGAIN, f"{text}. Nothing was changed: ", "wait until it has ended")
+def run_in_turn(
+    shell: Shell, command: str, work: Callable[[ClusterLock], None], report: Report, *, dry_run: bool, timeout_s: float
+) -> None:
+    """Call `work` with the lock, after other runs of the same command. Each of those may take `timeout_s`.
+
+    `work` is called again if the lock refuses it, so it must change nothing before its last check of the lock.
+    """
+    while True:
+        try:
+            with cluster_lock(shell, command, dry_run=dry_run) as lock:
+                return work(lock)
+        except _Busy as busy:
+            if busy.rival is None or busy.rival[0].command != command:
+                raise
+            holder, node = busy.rival
+            report(f"{holder}; waiting until it has ended")
+            if wait_while(partial(_is_held_by, shell, node, holder), timeout_s, TURN_POLL_S):
+                raise
+
+
+def _is_held_by(shell: Shell, node: str, holder: Holder) -> bool:
+    try:
+        return _probe(shell, node, OPTIONAL_TIMEOUT_S).holder == holder
+    except ClientError:  # the command's next check of the lock decides whether it can do without this node
+        return False
+
+
+def _probe(shell: Shell, node: str, timeout_s: float) -> _State:
+    for _ in range(2):  # a new holder may be about to write its name
+        output = shell.run(node, "sh", data=_PROBE.encode(), timeout_s=timeout_s)
+        with ClientError.wrapping(msgspec.MsgspecError, Exit.PROTOCOL, f"invalid answer from {node}: "):
+            state = msgspec.json.decode(last_line(output), type=_State)
+        if state.holder or not state.is_locked:
+            break
+    return state

@@ -10,7 +10,7 @@ import click
 
 from ha.admin.backup import archive, destroying, restoring, saving
 from ha.admin.backup.node import Node
-from ha.admin.kit.lock import cluster_lock
+from ha.admin.kit.lock import ClusterLock, cluster_lock, run_in_turn
 from ha.admin.kit.progress import unfinished
 from ha.admin.kit.server import require_root
 from ha.admin.kit.shell import Shell, playground_folder
@@ -141,10 +141,11 @@ def destroy(everywhere: bool, yes: bool, dry_run: bool, timeout: float, root: Ro
 
     The command stops the node, saves a backup in /var/backups/heartbeat, and removes the configuration, keys, secrets
     and state. It removes nothing unless every resource there is known to be stopped. Logs and the services' own files
-    stay. If the command is interrupted, run it again.
+    stay. If another destroy runs, this one waits for it. If the command is interrupted, run it again.
     """
     shell, folder = _shell(root), root.path(destroying.FOLDER)
-    with cluster_lock(shell, "ha cluster destroy", dry_run=dry_run) as lock:
+
+    def check_and_destroy(lock: ClusterLock) -> None:
         with terminal.progress("checking the resources"):
             lock.check(Node(root).known_nodes())  # those that stay may be down
             work = destroying.Destroy(shell, folder, timeout, everywhere=everywhere)
@@ -161,10 +162,12 @@ def destroy(everywhere: bool, yes: bool, dry_run: bool, timeout: float, root: Ro
             ask_to_go_ahead(f"stops the cluster on {names}, and removes its configuration, keys and state there")
         with unfinished(lambda: "The cluster is not removed yet. "), terminal.progress(f"destroying {names}"):
             work.run(terminal.line)
-    json_answer.add_fields(backups=work.backups)
-    terminal.line(f"the cluster is removed from {names}; its backup is {work.backups[0]}")
-    if work.remaining and not everywhere:
-        terminal.line(f"If {names} leaves for good, run on another node: ha cluster remove-node {names}")
+        json_answer.add_fields(backups=work.backups)
+        terminal.line(f"the cluster is removed from {names}; its backup is {work.backups[0]}")
+        if work.remaining and not everywhere:
+            terminal.line(f"If {names} leaves for good, run on another node: ha cluster remove-node {names}")
+
+    run_in_turn(shell, "ha cluster destroy", check_and_destroy, terminal.line, dry_run=dry_run, timeout_s=timeout)
 
 
 def _shell(root: Root) -> Shell:

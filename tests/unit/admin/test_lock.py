@@ -18,7 +18,7 @@ from ha.admin.backup import archive, saving, stored_state
 from ha.admin.backup.node import Node as BackupNode
 from ha.admin.kit import lock as lock_module
 from ha.admin.kit import server
-from ha.admin.kit.lock import FOLDER, LOCK, cluster_lock
+from ha.admin.kit.lock import FOLDER, LOCK, cluster_lock, run_in_turn
 from ha.admin.kit.peers import on_each
 from ha.admin.kit.shell import Shell
 from ha.admin.roll.handover import Request
@@ -54,6 +54,7 @@ with cluster_lock(Shell(Root(sys.argv[1]), sys.argv[2]), "ha cluster restore") a
 @pytest.fixture
 def shells(short_path, monkeypatch):
     monkeypatch.delenv("HA_SSH", raising=False)
+    monkeypatch.setattr(lock_module, "TURN_POLL_S", 0.02)
     roots = {name: Root(str(short_path / name)) for name in (*NAMES, "desk")}
     for root in roots.values():
         root.path("/").mkdir()
@@ -116,7 +117,7 @@ def assert_each_command_excludes(shells, root, *words):
             assert f"`ha {command}` is running on {node} (pid {os.getpid()}, since 20" in result.output
 
 
-@pytest.mark.parametrize("line", ["destroy --yes", "destroy --all --yes", "restore"])
+@pytest.mark.parametrize("line", ["destroy --yes --timeout 1ms", "destroy --all --yes --timeout 1ms", "restore"])
 def test_no_destroy_or_restore_begins_beside_another_command(shells, short_path, line):
     machines = Machines(short_path).with_cluster()
     archive.write(short_path / "saved", saving.collect(machines.shell))
@@ -218,6 +219,33 @@ def test_of_commands_that_begin_together_exactly_one_runs(shells):
 
     ran, failures = on_each(run, NAMES)
     assert len(ran) == 1 and all(f"is running on {min(ran)}" in str(each) for each in failures.values())
+
+
+def test_destroys_that_begin_together_run_one_after_another(shells):
+    places, waiting, events = {"n1": "n1", "n2": "n2", "n3": "n3", "second": "n1"}, threading.Semaphore(0), []
+
+    def work(lock):
+        lock.require_free(NAMES)
+        events.append("begin")
+        if len(events) == 1:
+            assert all(waiting.acquire(timeout=60) for _ in range(len(places) - 1))
+        events.append("end")
+
+    def run(name):
+        shell = shells[places[name]]
+        run_in_turn(shell, "ha cluster destroy", work, lambda _: waiting.release(), dry_run=False, timeout_s=60)
+
+    _, failures = on_each(run, places)
+    assert (failures, events) == ({}, ["begin", "end"] * len(places))
+
+
+@pytest.mark.parametrize(("other", "waits"), [("ha cluster destroy", True), ("ha cluster roll", False)])
+def test_a_destroy_waits_only_for_a_destroy(shells, other, waits):
+    with locked(shells["n1"], other):
+        result = CliRunner().invoke(
+            main, ["cluster", "destroy", "--timeout", "1ms", "--root", shells["n1"].root.prefix]
+        )
+    assert (result.exit_code, "waiting until" in result.output) == (Exit.TRY_AGAIN, waits)
 
 
 def test_a_holder_whose_clock_is_ahead_is_waited_for_but_not_ignored(shells):
