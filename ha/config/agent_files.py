@@ -149,13 +149,14 @@ class AgentFiles:
         return sorted(resource_name(name) for name in names if name.endswith(LISTED_SUFFIXES))
 
     def _enabled_unit(self, name: str) -> str | None:
-        """Return the unit's own name if a target pulls it in. `name` may be an alias, such as sshd.service."""
-        for folder in (self._root.path(UNIT_DIRECTORIES[0]), Path(UNIT_DIRECTORIES[0])):
-            unit = Path(os.readlink(folder / name)).name if (folder / name).is_symlink() else name
-            targets = (each for kind in ("wants", "requires") for each in folder.glob(f"*.target.{kind}"))
-            if any(os.path.lexists(each / unit) for each in targets):
-                return unit
-        return None
+        """Return the unit's own name if a target pulls it in. `name` may be an alias, such as sshd.service.
+
+        A node with its own root directory does not boot with the machine, so the machine's links do not count for it.
+        """
+        folder = self._root.path(UNIT_DIRECTORIES[0])
+        unit = Path(os.readlink(folder / name)).name if (folder / name).is_symlink() else name
+        targets = (each for kind in ("wants", "requires") for each in folder.glob(f"*.target.{kind}"))
+        return unit if any(os.path.lexists(each / unit) for each in targets) else None
 
     def _has_unit(self, name: str) -> bool:
         try:

@@ -88,7 +88,7 @@ class FakeCluster:
         return parsed(self.path.read_bytes())
 
     def survey(self, target, on="n1"):
-        with cluster_lock(Shell(Root(""), on), "", dry_run=True) as lock:
+        with cluster_lock(Shell(Root.choose(), on), "", dry_run=True) as lock:
             return survey(FakePeers(self, on), lock, target)
 
     def move(self, target, on="n1"):
@@ -162,7 +162,7 @@ def plan_of(cib):
 
 class FakePeers(Peers):
     def __init__(self, cluster, own):
-        super().__init__(Shell(Root(""), own), "adoption")
+        super().__init__(Shell(Root.choose(), own), "adoption")
         self._cluster = cluster
 
     def send(self, request, nodes):

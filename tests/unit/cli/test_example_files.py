@@ -14,11 +14,9 @@ from tests.examples import FOLDER, configuration_of
 
 
 @pytest.mark.parametrize("name", sorted(path.stem for path in FOLDER.glob("*.yaml")))
-def test_examples_are_valid_except_for_missing_agents(name):
-    findings = validate(etree.fromstring(configuration_of(name)), installed_catalog(Root.choose()))
-    # This machine may start vsftpd or the NFS server at boot.
-    ignored = ("agent", "enabled-at-boot") if name.startswith(("drbd", "nfs")) else ("agent",)
-    assert [str(each) for each in findings if each.kind not in ignored] == []
+def test_examples_are_valid_except_for_missing_agents(name, short_path):
+    findings = validate(etree.fromstring(configuration_of(name)), installed_catalog(Root.choose(short_path)))
+    assert [str(each) for each in findings if each.kind != "agent"] == []
 
 
 PAGES = {"nfs-drbd": "drbd", "nfs-shared-disk": "nfs"}

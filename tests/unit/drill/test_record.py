@@ -47,7 +47,7 @@ class Dc:
         """Return the resources that n2 was asked about."""
         self.now += after_s
         self.asked = []
-        assert 0 < background.refresh(Root("")) <= background.CALL_EVERY_S
+        assert 0 < background.refresh(Root.choose()) <= background.CALL_EVERY_S
         return self.asked
 
     def findings(self, settled_s=0):
@@ -87,7 +87,7 @@ def test_a_finding_is_drilled_every_minute_until_it_is_repaired(dc):
 def test_while_the_drill_is_off_only_the_findings_of_one_by_hand_are_followed(dc):
     assert (dc.configure(TWO).refresh(), dc.stored, dc.findings(settled_s=9_999)) == ([], None, [])
     dc.facts["app", "n2"] = MASKED
-    running.drill(Root(""))
+    running.drill(Root.choose())
     assert (dc.findings(), dc.refresh(60)) == ([WARNING], ["app"])
     dc.now += drills.GRACE_S  # as under a DC of an earlier release
     assert dc.findings() == []
@@ -118,7 +118,7 @@ def test_a_node_that_fails_to_answer_is_not_checked_and_keeps_its_finding(dc):
 def test_a_finding_returns_with_its_node(dc):
     dc.facts["app", "n2"] = MASKED
     dc.configure(TWO)
-    running.drill(Root(""))
+    running.drill(Root.choose())
     dc.configure(TWO, offline=["n2"]).refresh(60)
     assert (dc.findings(), dc.configure(TWO).refresh(60), dc.findings()) == ([], ["app"], [WARNING])
 
@@ -141,7 +141,7 @@ def test_an_overdue_drill_is_not_checked(dc):
     dc.refresh()
     dc.now += 3_600 + drills.GRACE_S + 1
     assert "overdue" in dc.findings()[0]
-    running.drill(Root(""))
+    running.drill(Root.choose())
     assert dc.findings() == []
 
 

@@ -3,6 +3,8 @@
 
 import pytest
 
+from ha.config.agent_files import AgentFiles
+from ha.config.agent_metadata import Agent
 from ha.config.agents import Catalog, installed_catalog
 from ha.config.validation import validate, validate_node_attribute
 from ha.root import Root
@@ -200,3 +202,13 @@ def test_a_service_that_starts_at_boot_gets_a_warning(short_path, agent, link, r
     findings = validate(applied(one("", f"'{agent}'"))[0], installed_catalog(Root.choose(str(short_path))))
     remedies = [each.remedy for each in findings if each.kind == "enabled-at-boot"]
     assert remedies == ([f"on every node, run: {remedy}"] if remedy else [])
+
+
+def test_the_machines_boot_does_not_concern_a_node_with_its_own_root(short_path, monkeypatch):
+    monkeypatch.setattr("ha.config.agent_files.UNIT_DIRECTORIES", (str(short_path),))
+    (short_path / "shop.service").touch()
+    (short_path / "multi-user.target.wants").mkdir()
+    (short_path / "multi-user.target.wants/shop.service").symlink_to("../shop.service")
+    shop = Agent("systemd", "", "shop")
+    assert AgentFiles(Root("")).command_to_disable(shop) == "systemctl disable shop.service"
+    assert AgentFiles(Root(str(short_path / "n1"))).command_to_disable(shop) == ""
