@@ -37,6 +37,7 @@ from ha.config.agents import Catalog, installed_catalog
 from ha.config.form.export import configuration_of
 from ha.config.name_lists import listed
 from ha.config.validation import Finding, validate
+from ha.config.validation.earlier_releases import as_in_a_command
 from ha.errors import Error
 from ha.pe import view
 from ha.pe.model.cluster import Cluster
@@ -170,6 +171,7 @@ class Proposer:
     def _check(self, configuration: Element) -> tuple[str, ...]:
         before = self.before.find("configuration")
         findings = validate(configuration, self.catalog, before, offline=not changes.is_live())
+        findings = list(map(as_in_a_command, findings))
         if errors := [each for each in findings if each.severity == "error"]:
             refusal = InvalidChange(Exit.CONFIGURATION, "\n".join(map(str, errors)))
             refusal.findings = errors

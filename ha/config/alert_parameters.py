@@ -17,6 +17,11 @@ PARAMETERS: Mapping[str, tuple[str, ...]] = {
 }
 
 
+def format_of(parameters: Mapping[str, str]) -> str:
+    """Return the format that is sent. An unknown one counts as the default, which release 0.3.0 sent for any."""
+    return parameters[FORMAT] if parameters.get(FORMAT) in FORMATS else DEFAULT_FORMAT
+
+
 def format_fault(name: str) -> str:
     """Return what is wrong with the name of a format, or "". The text is not repeated, since it may be a URL."""
     return "" if name in FORMATS else f"invalid format: expected one of {', '.join(FORMATS)}"
@@ -32,7 +37,6 @@ def proxy_fault(address: str) -> str:
 
 def webhook_fault(parameters: Mapping[str, str]) -> str:
     """Return why a webhook cannot be called in the format that these parameters choose, or ""."""
-    name = parameters.get(FORMAT) or DEFAULT_FORMAT
-    if name == "pagerduty" and not parameters.get(ROUTING_KEY):
+    if format_of(parameters) == "pagerduty" and not parameters.get(ROUTING_KEY):
         return f"the format pagerduty needs the parameter {ROUTING_KEY}, which is the service's integration key"
-    return format_fault(name)
+    return ""

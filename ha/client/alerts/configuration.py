@@ -22,7 +22,7 @@ from ha.client.exit_codes import Exit
 from ha.client.proposals import Proposal, Proposer, proposes
 from ha.client.source.names import unknown_name
 from ha.config.alert_addresses import address_fault
-from ha.config.alert_parameters import DEFAULT_FORMAT, FORMAT
+from ha.config.alert_parameters import DEFAULT_FORMAT, FORMAT, webhook_fault
 from ha.crm.model.alerts import read_alerts
 from ha.lrm.model.alerts import SHIPPED_NAMES, SHIPPED_PATHS, STORED_WEBHOOK
 from ha.masking import RECIPIENT, STORED, is_secret_name, mask, mask_value
@@ -73,6 +73,8 @@ def add(
     keys = given(params=dict(params or {}), meta=dict(meta or {}), format=format)
     keys |= {agent: unique} if agent in SHIPPED_PATHS else {"path": agent, "recipients": unique}
     configuration = with_added(proposer.before, {"alerts": {name: keys}}, proposer.catalog)
+    if fault := webhook_fault({**(params or {}), FORMAT: format}):  # a format among `params` only gets a warning
+        raise ClientError(Exit.CONFIGURATION, f"alert {name}: {fault}")
     proposal = proposer.propose(configuration=configuration, check=True)
     found = alert_obstacles(root, configuration, only=[name], checks_secrets=not has_new_secrets)
     obstacles = (f"{each.text}; {each.remedy}" for each in found)

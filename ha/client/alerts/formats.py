@@ -16,7 +16,7 @@ import msgspec
 from msgspec import Struct
 
 from ha.client.alerts.model import Notice
-from ha.config.alert_parameters import DEFAULT_FORMAT, FORMAT, ROUTING_KEY
+from ha.config.alert_parameters import FORMAT, ROUTING_KEY, format_of
 
 SLACK_BYTES = 4_000
 DISCORD_BYTES = 2_000
@@ -45,7 +45,7 @@ class Request(Struct, frozen=True):
 
 def requests_for(notice: Notice, parameters: Mapping[str, str]) -> list[Request]:
     """Return the requests to send, in order. The alert's parameters must have no `webhook_fault`."""
-    name = parameters.get(FORMAT) or DEFAULT_FORMAT
+    name = format_of(parameters)
     if name == "pagerduty":
         return _pagerduty(notice, parameters[ROUTING_KEY])
     return [_SINGLE[name](notice)]

@@ -12,7 +12,7 @@ from lxml.etree import _Element as Element
 from ha.client.problems import Problem, distinct, warning
 from ha.client.source.cib import chosen_file
 from ha.client.source.member_reports import member_reports
-from ha.config.alert_parameters import BEFORE_FORMATS, DEFAULT_FORMAT, FORMAT
+from ha.config.alert_parameters import BEFORE_FORMATS, DEFAULT_FORMAT, format_of
 from ha.config.name_lists import listed
 from ha.crm.model.alerts import AlertAgent, read_alerts, sample_call
 from ha.lrm.model.alerts import SHIPPED_PATHS, stored_secrets
@@ -46,7 +46,7 @@ def alert_obstacles(
 
 
 def _needs_release_0_4(agent: AlertAgent) -> bool:
-    has_format = agent.path == SHIPPED_PATHS["webhook"] and agent.parameters.get(FORMAT, "") not in ("", DEFAULT_FORMAT)
+    has_format = agent.path == SHIPPED_PATHS["webhook"] and format_of(agent.parameters) != DEFAULT_FORMAT
     return agent.is_shipped and (has_format or bool(_secret_names(agent)))
 
 

@@ -39,7 +39,7 @@ def delivery_findings(cluster: Cluster, observed: Observations) -> Iterator[Find
 
 
 def _mistakes(cluster: Cluster, enabled: Collection[str]) -> Iterator[Problem]:
-    """Yield what `ha apply` would refuse. `cibadmin` and `cibsecret` write it, and no delivery may be due for long."""
+    """Yield the settings with which no message can be delivered. No delivery that shows it may be due for long."""
     for configuration in cluster.document.root.iterfind("configuration"):
         for each in alert_findings(configuration):
             if each.severity == "error" and each.element in enabled:

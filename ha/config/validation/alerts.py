@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from ha.cib.language.element import Element
 from ha.config.alert_addresses import address_fault
 from ha.config.alert_parameters import (
+    DEFAULT_FORMAT,
     FORMAT,
     PARAMETERS,
     PROXIES,
@@ -56,8 +57,11 @@ def _of_parameters(alert: Element, agent: str) -> Iterator[Finding]:
             )
             remedy = f"its parameters are {', '.join(known)}"
             yield Finding("warning", "parameter", name, key, text, nearest(key, known), remedy=remedy)
-        elif fault := format_fault(value) if key == FORMAT else proxy_fault(value) if key in PROXIES else "":
+        elif key == FORMAT and (fault := format_fault(value)):
+            text = f"alert {name}: {fault}; the webhook gets {DEFAULT_FORMAT}"
+            yield Finding("warning", "parameter-value", name, key, text)
+        elif key in PROXIES and (fault := proxy_fault(value)):
             yield Finding("error", "parameter-value", name, key, f"alert {name}: {fault}")
     is_complete = agent == "webhook" and not alert.findall(".//*[@id-ref]")
-    if is_complete and dict(given).get(FORMAT) == "pagerduty" and (fault := webhook_fault(dict(given))):
+    if is_complete and (fault := webhook_fault(dict(given))):
         yield Finding("error", "parameter-value", name, ROUTING_KEY, f"alert {name}: {fault}")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The errors that an earlier release did not know. In a YAML file they are warnings, so that a stored file still opens.
+"""The errors that an earlier release did not know. They are warnings, so that its files and calls keep working.
 
 Every new rule that yields an error must be covered here, and so must every new option and meta attribute: a name that
 was merely unknown can become a misspelling of it, or have an invalid value.
@@ -12,15 +12,18 @@ from msgspec.structs import replace
 from ha.cib.language import checks, preflight, tolerance
 from ha.cib.language.options import ClusterOptions
 from ha.cib.language.required_links import REQUIRES_LINK
+from ha.config.alert_parameters import PARAMETERS
 from ha.config.validation.finding import Finding
 
 LATER_KINDS = frozenset({"constraint", "parameter-value"})
 """Release 0.2.0, the first that read YAML, had no findings of these kinds."""
+_OF_HTTP_CHECKS = tuple(checks.ATTRIBUTES[key] for key in checks.HTTP_KEYS)
+META_AFTER_0_3_0 = frozenset({*_OF_HTTP_CHECKS, *preflight.ATTRIBUTES.values(), tolerance.NAME, REQUIRES_LINK})
+"""The meta attributes that release 0.3.0 did not know. No option is needed here: the verbs refuse unknown ones."""
 LATER_NAMES = frozenset({
     *checks.ATTRIBUTES.values(), "description", "detect-power-off", "on-fail-when-enabled", "trial",
     "crmd-finalization-timeout", "crmd-integration-timeout", "fence-absent-peer", "fencing-max-attempts",
-    "fencing-reaction", "fencing-watchdog-timeout", *preflight.ATTRIBUTES.values(),
-    ClusterOptions.resource_drill_interval_ms.name, tolerance.NAME, REQUIRES_LINK,
+    "fencing-reaction", "fencing-watchdog-timeout", ClusterOptions.resource_drill_interval_ms.name, *META_AFTER_0_3_0,
 })  # fmt: skip
 """The options and meta attributes that release 0.2.0 did not know, or as `description`, not everywhere."""
 
@@ -31,6 +34,19 @@ def as_in_a_file(finding: Finding, *, is_whole_export: bool) -> Finding:
     An export has every mistake of its cluster, because `cibadmin` and --force check none.
     """
     return replace(finding, severity="warning") if is_whole_export or _was_accepted(finding) else finding
+
+
+def as_in_a_command(finding: Finding) -> Finding:
+    """Return the finding with the severity that it has in a verb of `ha`, and in its function and its route.
+
+    An invalid value or constraint that release 0.3.0 has refused stays an error.
+    """
+    if finding.kind == "value" and finding.key in META_AFTER_0_3_0:
+        effect = "the check does not run" if finding.key in _OF_HTTP_CHECKS else "it has no effect"
+        return replace(finding, severity="warning", remedy=f"{effect} until you correct that")
+    is_misspelt = finding.kind == "meta" and _was_accepted(finding)
+    is_of_webhook = finding.kind == "parameter-value" and finding.key in PARAMETERS["webhook"]
+    return replace(finding, severity="warning") if is_misspelt or is_of_webhook else finding
 
 
 def _was_accepted(finding: Finding) -> bool:

@@ -9,7 +9,7 @@ from ha.client import changes
 from ha.client.alerts import configuration
 from ha.client.proposals import Proposal
 from ha.config.alert_addresses import address_fault
-from ha.config.alert_parameters import DEFAULT_FORMAT, FORMAT, FORMATS, ROUTING_KEY
+from ha.config.alert_parameters import DEFAULT_FORMAT, FORMAT, FORMATS, ROUTING_KEY, webhook_fault
 from ha.mgmtd.forms.entries import at_their_fields, checked, require_new_name
 from ha.mgmtd.forms.model import Entries, FieldError, FormField, FormSection, WebForm
 from ha.root import Root
@@ -41,7 +41,7 @@ def create(root: Root, _kind: str, values: Entries) -> Proposal:
     if mistakes := _mistakes(agent, entries):
         raise FieldError(mistakes)
     params = {ROUTING_KEY: entries[ROUTING_KEY]} if ROUTING_KEY in entries else {}
-    with at_their_fields(lambda finding: ROUTING_KEY if finding.key == ROUTING_KEY else ""):
+    with at_their_fields(lambda _finding: ""):
         return configuration.add(
             root, entries["name"], agent, [entries[agent]], params=params, format=entries.get(FORMAT, "")
         )
@@ -51,4 +51,8 @@ def _mistakes(agent: str, entries: Entries) -> dict[str, str]:
     if ("mail" in entries) == ("webhook" in entries):
         return dict.fromkeys(("mail", "webhook"), "give either a mail address or a webhook's URL")
     found = {each.key: "only a webhook has this" for each in _OF_WEBHOOK if agent == "mail" and each.key in entries}
-    return found | ({agent: fault} if (fault := address_fault(agent, entries[agent])) else {})
+    if fault := address_fault(agent, entries[agent]):
+        found[agent] = fault
+    elif agent == "webhook" and (fault := webhook_fault(entries)):
+        found[ROUTING_KEY] = fault
+    return found

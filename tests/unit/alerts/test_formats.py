@@ -71,12 +71,15 @@ def test_pagerduty_gets_a_warning_as_such_and_keeps_no_sample_open():
     assert (warning[2]["severity"], sample[2]["severity"], end[:2]) == ("warning", "info", ("resolve", sample[1]))
 
 
-@pytest.mark.parametrize(
-    ("form", "error"), [("pagerduty", "needs the parameter routing_key"), ("irc", "invalid format")]
-)
-def test_nothing_is_sent_with_unusable_parameters(form, error):
-    with receiving(Webhook) as hook, pytest.raises(DeliveryError, match=error):
-        post(PROBLEM, hook.url, {"format": form}, 60)
+def test_an_unknown_format_is_sent_as_in_release_0_3_0():
+    with receiving(Webhook) as hook:
+        post(PROBLEM, hook.url, {"format": "text"}, 60)
+    assert len(hook.requests) == 1 and requests_for(PROBLEM, {"format": "text"}) == requests_for(PROBLEM, {})
+
+
+def test_nothing_is_sent_to_pagerduty_without_a_key():
+    with receiving(Webhook) as hook, pytest.raises(DeliveryError, match="needs the parameter routing_key"):
+        post(PROBLEM, hook.url, {"format": "pagerduty"}, 60)
     assert hook.requests == []
 
 

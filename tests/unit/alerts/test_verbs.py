@@ -206,9 +206,14 @@ def test_an_unknown_parameter_of_a_shipped_agent_gets_a_warning(node, agent, rec
     ({"format": "pagerduty"}, "routing_key"), ({"format": "irc"}, "invalid format"),
     ({"https_proxy": "socks5://proxy"}, "SOCKS"),
 ])  # fmt: skip
-def test_a_webhook_that_could_never_be_called_is_refused(node, params, error):
+def test_parameters_that_release_0_3_0_accepted_only_get_a_warning(node, params, error):
+    assert error in configuration.add(node.root, "new", "webhook", [HOOK], params=params).warnings[0]
+
+
+@pytest.mark.parametrize(("form", "error"), [("pagerduty", "routing_key"), ("irc", "invalid format")])
+def test_an_unusable_format_is_refused_as_an_argument_of_its_own(node, form, error):
     with pytest.raises(ClientError, match=error):
-        configuration.add(node.root, "new", "webhook", [HOOK], params=params)
+        configuration.add(node.root, "new", "webhook", [HOOK], format=form)
 
 
 def test_a_format_gets_a_warning_while_a_node_would_ignore_it(node):

@@ -218,7 +218,7 @@ def test_a_wrong_cluster_option_is_refused_at_its_field(root, key):
     assert list(refusal.value.fields) == [key]
 
 
-def test_a_preflight_is_entered_in_its_section_and_a_mistake_stands_at_its_field(root):
+def test_a_preflight_is_entered_in_its_section_and_a_mistake_gets_a_warning(root):
     values = {
         "meta.preflight-command": "shop-config",
         "meta.preflight-same": "/etc/shop",
@@ -229,9 +229,8 @@ def test_a_preflight_is_entered_in_its_section_and_a_mistake_stands_at_its_field
         each for each in resource_forms.existing(root, current_cib(root), "b").sections if each.title == "Preflight"
     )
     assert {each.key: each.value for each in section.fields} == values
-    with pytest.raises(FieldError) as refusal:
-        resource_changes.edit(root, "b", {"meta.preflight-same": "etc/shop"}, for_writing=True)
-    assert list(refusal.value.fields) == ["meta.preflight-same"]
+    (warning,) = resource_changes.edit(root, "b", {"meta.preflight-same": "etc/shop"}, for_writing=True).warnings
+    assert "invalid preflight-same" in warning
 
 
 PAGER = {"name": "pager", "webhook": "https://events.example.org/hush-url", "format": "pagerduty"}
