@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Each earlier release is upgraded one node at a time, as docs/howto/upgrading.md says, and no resource stops.
 
-The cluster then goes back to the last release in the same way.
+The cluster then goes back to that release in the same way.
 """
 
 import contextlib
@@ -57,20 +57,25 @@ def reload_one_at_a_time(cluster, release, layer="heartbeat"):
     await_fencing_status(cluster, "detection is active" if layer == "heartbeat" else "corosync decides")
 
 
-def go_back(cluster):
-    """Return to the last release, with settings in the CIB that it does not know."""
-    going_back, searching = blocks_below(PAGE, "Going back to the previous release")
-    (install, shown), (load, _) = going_back.session
+def use_what_0_3_0_lacks(cluster):
+    """Leave settings in the CIB that release 0.3.0 does not know, except those that the page says to remove."""
+    (searching,) = blocks_below(PAGE, "Going back to release 0.3.0")
     meta = "crm_resource --resource volume --meta"
     cluster.run("n1", "crm_attribute --name resource-drill-interval --update 1h")
     cluster.run("n1", f"{meta} --set-parameter preflight-same --parameter-value /etc/passwd")
     cluster.run("n1", f"{meta} --set-parameter tolerate-timeouts --parameter-value 1 && {searching.commands[0]}")
     cluster.run("n1", f"{meta} --delete-parameter tolerate-timeouts && ! {searching.commands[0]}")
+
+
+def go_back(cluster, release):
+    going_back, _ = blocks_below(PAGE, "Going back to the previous release")
+    (install, shown), (load, _) = going_back.session
     for name in cluster.nodes:
-        shutil.copy(images.package(images.LAST_RELEASE), cluster[name].path("/root"))
-        assert is_shown_by(shown, cluster.run(name, install))
+        shutil.copy(images.package(release), cluster[name].path("/root"))
+        output = cluster.run(name, install.replace(images.LAST_RELEASE, release))
+        assert is_shown_by(shown, output.replace(release, images.LAST_RELEASE))
         reload(cluster, name, load)
-    assert f"heartbeat{images.LAST_RELEASE}" in cluster.run("n1", "crm_attribute --name dc-version --query")
+    assert f"heartbeat{release}" in cluster.run("n1", "crm_attribute --name dc-version --query")
     cluster.run("n1", "ha status --check")
     cluster.check_services()
 
@@ -90,7 +95,7 @@ def test_from_the_package(release, layer):
             deliver_package(machine)
         with cluster.disturbing():
             cluster.run("n1", INSTALL)
-            if release == "0.3.0":  # the first with requests between nodes
+            if release != "0.2.0":  # which has no requests between nodes
                 for name in cluster.nodes:
                     cluster.run(name, "ha keys rotate && ha cluster backup saved")
             cluster.run("n2", INSTALL)
@@ -108,8 +113,10 @@ def test_from_the_package(release, layer):
                 cluster[node].reboot()
         cluster.check_services()
 
-        if release == images.LAST_RELEASE:
-            go_back(cluster)
+        if release == "0.3.0":
+            use_what_0_3_0_lacks(cluster)
+        if release != "0.2.0":  # to which only a saved configuration leads back
+            go_back(cluster, release)
 
 
 @contextlib.contextmanager

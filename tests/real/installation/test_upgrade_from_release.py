@@ -33,6 +33,7 @@ RESTARTED_BY_0_1_0 = {
 }
 """A DC of release 0.1.0 restarts these whenever it schedules the whole cluster, unless they are unmanaged."""
 WITHOUT_NODE_REPORTS = ("0.1.0", "0.2.0")
+WITHOUT_VOTE_REPORTS = (*WITHOUT_NODE_REPORTS, "0.3.0")
 
 
 def unpack_release(release, folder):
@@ -84,7 +85,7 @@ def check_status(c, node, release, earlier):
     status = json.loads(c.run(node, "ha", "status", "--check", "--output-as", "json").stdout)
     assert [each["name"] for each in status["nodes"] if each["release"] == release] == earlier
     unchecked = [text for text in status["unchecked"] if f"on {', '.join(earlier)} cannot be checked" in text]
-    assert bool(unchecked) is bool(earlier)
+    assert bool(unchecked) is (bool(earlier) and release in WITHOUT_VOTE_REPORTS)
     assert any("workers" in text for text in unchecked) is (bool(earlier) and release in WITHOUT_NODE_REPORTS)
     assert not [each for each in status["problems"] if each.get("check") == "readiness"]
 

@@ -33,13 +33,15 @@ def with_sbd(folder: Path) -> machine.System:
     return _build(folder, lambda: images.with_product(_beside_sbd()))
 
 
-def with_sbd_and_last_release(folder: Path) -> machine.System:
-    """Return a system with the last release installed, and with the working tree's package as NEW_PACKAGE."""
+def with_sbd_and_release(folder: Path, release: str) -> machine.System:
+    """Return a system with an earlier release installed, and with the working tree's package as NEW_PACKAGE."""
 
     def image() -> Image:
         files = {"new.deb": images.package(images.CURRENT, machine.DEBIAN).read_bytes()}
-        installed = images.with_product(_beside_sbd(), images.LAST_RELEASE)
-        return installed.extended(f"sbd-before-upgrade{machine.DEBIAN}", f"cp /lab/new.deb {NEW_PACKAGE}", files)
+        installed = images.with_product(_beside_sbd(), release)
+        return installed.extended(
+            f"sbd-before-upgrade-{release}-{machine.DEBIAN}", f"cp /lab/new.deb {NEW_PACKAGE}", files
+        )
 
     return _build(folder, image)
 
