@@ -135,6 +135,10 @@ class Agent:
             report(f"the replica receives no WAL: {reason}")
             return DEGRADED
         self._without_wal.unlink(missing_ok=True)
+        # Every server reports this. If it moved with the primary, a roll would stop for a new problem.
+        if warning := state.settings.warning():
+            report(warning)
+            return DEGRADED
         return SUCCESS
 
     def promote(self) -> int:

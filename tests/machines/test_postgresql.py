@@ -347,6 +347,7 @@ def test_a_database_of_release_0_4_is_upgraded_and_survives_its_administrator() 
         query(cluster, first, "ALTER DATABASE postgres SET synchronous_commit = local")
         remedy = "ALTER ROLE ALL IN DATABASE postgres RESET synchronous_commit"
         await_problem(cluster, first, remedy)
+        await_problem(cluster, first, f"degraded on {others(cluster, first)[0]}")
         first = others(cluster, first)[0]
         cluster.run(first, " && ".join(recipe.SWITCHOVER).format(node=first))
         assert await_healthy(cluster) == first
