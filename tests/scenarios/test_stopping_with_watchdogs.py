@@ -78,6 +78,14 @@ def test_stopping_all_nodes_resets_nobody_and_the_service_waits_for_a_confirmati
     assert cluster.places()["web"] == ["n1"]
 
 
+def test_the_status_of_a_node_that_has_left_a_service_running_asks_for_a_confirmation():
+    cluster = InMaintenance()
+    cluster.stop("n3")
+    problems = Verdicts(cluster.world).status_on(cluster.node("n1")).problems
+    (problem,) = (each for each in problems if each.subjects == ("n3",))
+    assert problem.code == "node-unreachable" and problem.remedy.endswith("ha fencing confirm n3")
+
+
 def test_a_node_in_maintenance_keeps_its_watchdog_while_quorum_is_safe():
     cluster = InMaintenance()
     cluster.stop("n2")

@@ -118,7 +118,7 @@ def _problems(node: Node, fence: FenceEvent | None, left: set[str]) -> Iterator[
     elif node.fail_standby:
         text = f"{name} is in standby because an operation failed there"
         yield warning("node-failed-standby", [name], text, f"fix the cause, then: ha resource cleanup --node {name}")
-    elif node.standby:
+    elif is_in_standby(node):
         yield warning("node-standby", [name], f"{name} is in standby and runs no resources", f"ha node online {name}")
     elif node.maintenance and is_there(node) and (node.remote is None or node.remote.managed):
         text = f"{name} is in maintenance: the cluster does not manage the resources there"
