@@ -197,7 +197,8 @@ class Agent:
     def _after_start(self) -> None:
         if (state := self._checked_state()).is_primary:
             self._primary.review(state.settings, CATCH_UP_TIMEOUT_S)
-        elif not self._notified("promote"):
+        # While the promotions of others keep failing for lack of the sole copy's writes, no monitor renews its score.
+        elif not self._notified("promote") or self._cluster.node in self._cluster.sole_copies():
             self._replica.join(may_rewind=False)
 
 

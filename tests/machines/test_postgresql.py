@@ -368,6 +368,23 @@ def test_a_database_of_release_0_4_is_upgraded_and_survives_its_administrator() 
         alter_system(cluster, first, "RESET synchronous_standby_names")
         second = await_recovery(cluster)
 
+        # No replica can fetch those writes, because their WAL is gone. The repaired server must be promoted again.
+        for name in others(cluster, second):
+            cut_replication(cluster, second, name)
+        query(cluster, second, "SELECT pg_terminate_backend(pid) FROM pg_stat_replication")
+        alter_system(cluster, second, "SET wal_keep_size = 0")
+        for _ in range(3):
+            query(cluster, second, "SELECT pg_switch_wal(); CHECKPOINT")
+        for name in others(cluster, second):
+            repair_replication(cluster, second, name)
+        alter_system(cluster, second, "SET synchronous_standby_names = ''")
+        await_problem(cluster, second, "cannot fetch the last writes")
+        alter_system(cluster, second, "RESET ALL")
+        client.await_writes()
+        assert primaries(cluster) == [second] and not client.lost()
+        cluster.run_on_all("ha-postgresql copy", others(cluster, second))
+        assert await_recovery(cluster) == second
+
         # Both replicas are promoted at the same LSN while the database is stopped.
         cluster.run(second, "ha resource stop postgresql")
         kept, other = others(cluster, second)
