@@ -4,7 +4,9 @@
 import pytest
 from msgspec.structs import replace
 
+from ha.attrd.msg import UpdateAttribute, Updated
 from ha.machine import Send
+from ha.sim.agents import Misbehaviour
 from ha.sim.cluster import Cluster
 from ha.sim.configuration import to_xml
 from ha.sim.stack import make_world
@@ -109,6 +111,27 @@ def test_a_node_without_quorum_announces_its_reset_and_does_not_close_the_device
     assert cluster.logged("the watchdog stays armed") == ["n3/crmd"] and cluster.node("n3").processes
     cluster.run(12)
     assert cluster.resets() == ["n3"]
+
+
+def test_a_stop_without_quorum_ends_when_quorum_returns():
+    cluster = InMaintenance()
+    cluster.isolate("n3")
+    cluster.run(2)
+    cluster.stop("n3")
+    cluster.heal()
+    cluster.run(15)
+    assert cluster.resets() == [] and not cluster.node("n3").processes
+
+
+def test_a_stop_ends_although_its_request_is_cancelled():
+    """A DC does that if the request reaches the CIB before the node has joined again after a partition."""
+    cluster = InMaintenance()
+    cluster.change("property maintenance-mode=false")
+    cluster.misbehave(Misbehaviour("slow", "web", "stop", extra_ms=3_000))
+    cluster.stop("n3", pause_s=1)
+    cluster.ask("n1", "attrd", UpdateAttribute(request_id="cancel", node="n3", name="shutdown", value=None), Updated)
+    cluster.run(6)
+    assert not cluster.node("n3").processes
 
 
 @pytest.mark.parametrize(("broken", "resets"), [(["n1"], []), (["n1", "n2"], ["n3"])])

@@ -413,6 +413,7 @@ class Controller:
 
     def _on_attribute_updated(self, message: Updated) -> None:
         self.member.start_state.on_updated(message)
+        self.member.shutdown.on_updated(message)
         if self.dc is not None:
             self.dc.fail_counts.on_updated(message)
 

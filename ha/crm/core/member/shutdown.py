@@ -15,7 +15,9 @@ from __future__ import annotations
 
 from enum import Enum, auto
 
-from ha.attrd.msg import KeepAttributes, UpdateAttribute
+from msgspec.structs import replace
+
+from ha.attrd.msg import KeepAttributes, UpdateAttribute, Updated
 from ha.cib.language.parse import parse_own
 from ha.cib.msg import Answer, Query
 from ha.crm.core.member.context import Context
@@ -128,6 +130,11 @@ class Shutdown:
     def resend_attribute(self) -> None:
         if self._attribute is not None:
             self._context.send_to_worker("attrd", self._attribute)
+
+    def on_updated(self, message: Updated) -> None:
+        """Give the next repeat of the request a new id, because attrd ignores an id that it has answered."""
+        if self._attribute is not None and self._attribute.request_id == message.request_id:
+            self._attribute = replace(self._attribute, request_id=self._context.new_request_id())
 
     def on_new_view(self) -> None:
         """Ask again, because the new DC may differ, and a partition that lost this node has cancelled its request."""
