@@ -351,4 +351,4 @@ def test_ignoring_quorum_a_node_that_ran_without_the_arbiter_fences_again_after_
     pair.run(2 * WAIT_S)
     pair.boot_alone()
     pair.run()
-    assert pair.story.events == ["reboot n2", "start on n1"]
+    assert pair.story.events == ["off n2" if layer == "register" else "reboot n2", "start on n1"]

@@ -23,7 +23,9 @@ def waiting_for_proof(cluster: Cluster, missing_proof: Mapping[str, str], *, has
         if (node := cluster.node(peer)) is not None and node.unclean:
             text = f"there is no quorum: this node waits for {peer}, which may have gone on while this node was stopped"
             remedy = _remedy(peer)
-            if has_arbiter and cluster.options.fence_absent_peer:
+            if has_arbiter and cluster.options.fence_absent_peer and cluster.options.maintenance_mode:
+                text += f"; {OPTION} does not fence {peer} in maintenance mode"
+            elif has_arbiter and cluster.options.fence_absent_peer:
                 text += f"; with {OPTION} it goes on once a fence device has fenced {peer}: a watchdog does not count"
             elif has_arbiter:
                 remedy += f"; to let a fence device fence it next time, run with quorum: ha option set {OPTION}=true"

@@ -73,7 +73,10 @@ def _node_findings(registry: Registry, node: str, members: tuple[str, ...]) -> I
         yield Finding(f"the topology of {node} names {name}, which is not configured",
                       f"configure {name}, or take it out of the fencing-level", node=node, device=name)  # fmt: skip
     if not plan.levels:
-        yield Finding(f"no fence device reaches {node}", "name it in pcmk_host_list or pcmk_host_map of one", node=node)
+        advice = "name it in pcmk_host_list or pcmk_host_map of one"
+        if registry.armed() and node not in members and registry.watchdogs.has_withdrawn(node):
+            advice += f"; or start {node}, whose watchdog does not count until it has joined"
+        yield Finding(f"no fence device reaches {node}", advice, node=node)
     for level in plan.levels:
         for name in dict.fromkeys(device for device, _, _ in level):
             device = registry.device(name)
