@@ -21,6 +21,8 @@ class Score(IntEnum):
     MOST_ADVANCED = 10
     """There is no primary, and no server that answers has more."""
     BEHIND = 5
+    NEVER = -1_000_000
+    """-INFINITY. Without any score, a constraint could still have the primary demoted in favour of this server."""
 
 
 def run_tool(folder: Path, name: str, *arguments: str) -> str:
@@ -53,7 +55,7 @@ class Cluster(NamedTuple):
 
     def set_score(self, score: Score | None) -> None:
         """Set or remove the score. A failure is only logged: the server is healthy, and the next monitor retries."""
-        change = ["--delete"] if score is None else ["--update", str(score.value)]
+        change = ["--delete"] if score is None else [f"--update={score.value}"]
         try:
             self._attribute(self.node, f"master-{self.resource}", "reboot", *change)
         except Error as error:

@@ -143,12 +143,12 @@ class Replica:
         """Follow the primary if one answers, and set the score. Return why no WAL arrives, or "" if it does."""
         self._server.configure(synchronous_standby_names=self._cluster.synchronous_names)
         if error := self._server.state().settings.uncontrolled(SOURCE):
-            self._cluster.set_score(None)
+            self._cluster.set_score(Score.NEVER)
             return str(error)
         score, reason = self._find_source(may_rewind=may_rewind)
         state = self._server.state()  # A rewind also copies the primary's postgresql.auto.conf.
         self.record_streaming(state)
-        self._cluster.set_score(None if state.settings.obstacle_to_promotion() else score)
+        self._cluster.set_score(Score.NEVER if state.settings.obstacle_to_promotion() else score)
         return reason
 
     def _find_source(self, *, may_rewind: bool) -> tuple[Score | None, str]:
@@ -156,7 +156,7 @@ class Replica:
         if self.is_caught_up() is None:
             survey = self._timelines.survey(self._cluster.others)
             if self._cluster.node in survey.strays:
-                return None, str(stray_error())
+                return Score.NEVER, str(stray_error())
             if (node := primary_of(survey.answers)) is None:
                 return self._apply_for_promotion(survey)
             self._follow(node, survey.answers[node], may_rewind=may_rewind)

@@ -154,7 +154,7 @@ def test_no_acknowledged_write_is_lost_in_a_switchover_two_crashes_and_a_roll() 
         cluster.run(stray, f"crm_resource --refresh --resource postgresql --node {stray}")
         wait_until(lambda: primaries(cluster) == [first], TIMEOUT_S, every=0.5, what="the stray's demotion")
         cluster.run(stray, "crm_resource --wait")
-        assert recipe.score(cluster, stray) == ""
+        assert recipe.score(cluster, stray) == "-1000000", "not even a constraint may get it promoted"
         alter_system(cluster, second, "SET synchronous_commit = off")
         with client.measuring("switchover"):
             recipe.reader(cluster, **{"postgresql n2": f"postgresql {second}"}).follow([switchover])
