@@ -521,9 +521,9 @@ def test_permission_for_a_dc_to_leave_does_not_carry_over_to_the_next_view() -> 
     world.cut = {("n1", "n2"), ("n1", "n3"), ("n2", "n1"), ("n3", "n1")}
     world.agree("n1")
     world.agree("n2", "n3")
+    world.mute.add("attrd")  # it cannot write across the partition, nor until half a second after nodes joined
     world.run(700)
     world.cut = set()
-    world.mute.add("attrd")  # it writes half a second after nodes joined
     world.agree("n1", "n2", "n3")
     more = RESOURCES.replace(
         "</resources>", '<primitive id="C" class="ocf" provider="heartbeat" type="Dummy"/></resources>'
