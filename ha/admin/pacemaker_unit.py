@@ -14,7 +14,7 @@ from pathlib import Path
 from ha import whole_file
 from ha.admin.kit import systemd
 from ha.admin.kit.programs import execute
-from ha.client.check.boot import SWITCH_MARK
+from ha.client.source.command_names import SWITCH_MARK
 from ha.root import Root
 
 UNIT = "/etc/systemd/system/pacemaker.service"

@@ -12,10 +12,9 @@ from ha.admin.kit import systemd
 from ha.admin.kit.programs import run
 from ha.admin.kit.progress import wait_while
 from ha.admin.kit.shell import Shell
-from ha.client import nodes
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.source.cluster_layer import node_settings
+from ha.client.source.cluster_layer import current_view, node_settings
 from ha.ipc.client import listens
 from ha.rmd.io.mode import ClusterLayer
 from ha.rmd.io.pacemaker import running_pacemaker
@@ -47,7 +46,7 @@ class Services:
         return any(map(listens, workers)) or lifecycle.is_running(self._root)
 
     def has_quorum(self) -> bool:
-        view = nodes.current_view(self._root) if listens(self._root.socket_address("ccm")) else None
+        view = current_view(self._root) if listens(self._root.socket_address("ccm")) else None
         return view is not None and view.quorate
 
     def enabled_units(self, layer: ClusterLayer) -> tuple[Unit, ...]:

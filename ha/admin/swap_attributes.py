@@ -22,8 +22,7 @@ import msgspec
 from ha.admin.kit.cib_text import parsed
 from ha.admin.kit.programs import execute
 from ha.admin.kit.progress import wait_while
-from ha.attrd.core.saved_attributes import STORAGE_KEY, Saved
-from ha.attrd.model import UTILIZATION, plain_name
+from ha.attrd.model import STORAGE_KEY, UTILIZATION, Saved, plain_name
 from ha.attrd.msg import Entry, Stamp
 from ha.cib.language.node_names import node_key
 from ha.cib.language.option_sets import cluster_options

@@ -14,18 +14,15 @@ from ha.apphbd.io.beats import inherited_line
 from ha.apphbd.io.loop import Loop, boot_time_ms
 from ha.apphbd.io.realtime import PRIORITY, lock_memory, stop_collecting, take_priority
 from ha.apphbd.io.rmd import Rmd, Takeover, short_lives
+from ha.apphbd.io.settings import WATCHDOG_VARIABLE, read_settings
 from ha.apphbd.io.stderr import to_stderr
 from ha.apphbd.io.watchdog import Watchdog, WatchdogError
-from ha.apphbd.model import PLAYGROUND_MARKER, Settings, driver, read_apphbd_cf, watchdog_of_ha_cf
+from ha.apphbd.model import PLAYGROUND_MARKER, Settings, driver
 from ha.apphbd.msg import ClientEvent
 from ha.directives import ConfigError
 from ha.rmd.msg import PAIR_VARIABLE
 from ha.root import Root
 from ha.sbd.settings import refuse_shared_watchdog
-from ha.whole_file import config_text
-
-WATCHDOG_VARIABLE = "HA_WATCHDOG"
-"""The environment variable with which tests and playgrounds override the watchdog device; "" means none."""
 
 EXIT_CONFIG = 78  # sysexits.h: EX_CONFIG
 EXIT_DEVICE = 71  # EX_OSERR
@@ -148,13 +145,3 @@ def check_device(former: Settings, new: Settings) -> None:
             f"watchdog {former.watchdog_device} is running but no longer configured, and would reset the machine: "
             "stop the node and start it instead"
         )
-
-
-def read_settings(root: Root) -> Settings:
-    """Read apphbd.cf. Its watchdog defaults to that of ha.cf, and HA_WATCHDOG overrides both. Raises ConfigError."""
-    path = root.config_dir / "apphbd.cf"
-    settings = read_apphbd_cf(config_text(path), str(path))
-    if not settings.watchdog_device:
-        settings = replace(settings, watchdog_device=watchdog_of_ha_cf(config_text(root.ha_cf), str(root.ha_cf)))
-    override = os.environ.get(WATCHDOG_VARIABLE)
-    return settings if override is None else replace(settings, watchdog_device=override)

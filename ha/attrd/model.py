@@ -11,9 +11,11 @@ from __future__ import annotations
 import re
 from collections.abc import Container, Iterable
 
+import msgspec
 from lxml import etree
 from msgspec import Struct
 
+from ha.attrd.msg import Entry
 from ha.cib.language.characters import NOT_XML
 from ha.cib.language.node_names import node_key
 from ha.cib.language.parse import parse_own
@@ -262,3 +264,14 @@ def _pairs(sets: Iterable[etree._Element]) -> dict[str, tuple[str, str]]:
             if not name.startswith(UTILIZATION):  # such a copy was left by an owner of an earlier release
                 found[prefix + name] = place.get("id", ""), pair.get("value", "")
     return found
+
+
+STORAGE_KEY = "kept"
+"""The name under which a node that leaves stores its attributes on disk."""
+
+
+class Saved(msgspec.Struct):
+    """The stored form: this node's public attributes that agents had set, and the boot in which they were saved."""
+
+    boot_id: str = ""
+    entries: list[Entry] = []

@@ -21,8 +21,8 @@ from supervisor.options import ClientOptions
 from ha.admin.command_names import other_supervisorctl
 from ha.cli.ha.failure import exit_on_error
 from ha.client.errors import ClientError
-from ha.rmd.io.options import CLIENT_CONFIGURATION, SOCKET
 from ha.rmd.io.programs import ControlError, NotRunning, Programs
+from ha.rmd.model.control import CLIENT_CONFIGURATION, SOCKET
 from ha.root import Root
 
 UNREACHABLE = 4

@@ -45,7 +45,8 @@ from ha.client.plan.planning import Planner
 from ha.client.plan.planning import configuration_digest as configuration_digest
 from ha.client.plan.three_way import Conflict, merged_cib
 from ha.client.source.access import sees_whole_cib
-from ha.client.source.cib import chosen_file, opened_cib, read_cib
+from ha.client.source.cib import opened_cib, read_cib
+from ha.client.source.cib_choice import chosen_file
 from ha.client.source.idle import STALLED_AFTER_S, Stalled, await_idle, is_idle_at
 from ha.ipc.accounts import name_of
 from ha.ipc.admission import MAX_NAME_LENGTH

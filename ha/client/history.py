@@ -29,7 +29,7 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.plan.differences import differences
 from ha.client.plan.model import Difference, Plan
-from ha.client.source.cib import chosen_file
+from ha.client.source.cib_choice import chosen_file
 from ha.client.source.xml_input import read_file
 from ha.config.form.preserved import is_record
 from ha.root import Root

@@ -12,7 +12,6 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ha.ccm.msg import GetMembership, MembershipEvent, View
 from ha.cib.language.node_names import node_key
 from ha.cib.language.values import is_true
 from ha.client.editing.definitions import Value, as_text
@@ -20,6 +19,7 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.proposals import Goal, Proposal, Proposer, TransientValue, proposes
 from ha.client.source import cluster_layer
+from ha.client.source.cluster_layer import current_view
 from ha.client.source.names import unknown_name
 from ha.client.source.pairs import Pairs
 from ha.client.source.workers import ASK_TIMEOUT_MS, ask
@@ -156,11 +156,6 @@ def _overridden(proposer: Proposer, node: str, name: str, value: str) -> list[st
         for pair in Pairs(proposer.editor.cib, "status", node).find(name)
         if pair.value != value
     ]
-
-
-def current_view(root: Root) -> View | None:
-    """Return the membership as this node's ccm knows it, or None while the node is in no cluster."""
-    return ask(root, "ccm", MembershipEvent, lambda _: GetMembership()).view
 
 
 def node_list(root: Root) -> NodeList:

@@ -5,8 +5,8 @@ from __future__ import annotations
 
 import os
 
-from ha.apphbd.daemon import read_settings
 from ha.apphbd.io import in_force, sysfs
+from ha.apphbd.io.settings import read_settings
 from ha.apphbd.model.driver import Concern, Kind, concerns
 from ha.directives import ConfigError
 from ha.rmd.io.pidfile import holder

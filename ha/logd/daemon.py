@@ -1,12 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The logd process: reads the log settings from ha.cf and logd.cf, and runs the core with its adapters."""
+"""The logd process: runs the core with its adapters and the node's log settings."""
 
 from __future__ import annotations
 
 import os
 import sys
-
-from msgspec.structs import replace
 
 from ha.directives import ConfigError
 from ha.ipc import restrictions
@@ -14,16 +12,10 @@ from ha.logd.core import build
 from ha.logd.io.collector import Collector
 from ha.logd.io.outlets import File, Outlets, Syslog
 from ha.logd.io.records import Records
-from ha.logd.model import DEFAULT_FACILITY, Settings, Target, log_format, read_ha_cf, read_logd_cf
+from ha.logd.io.settings import JOURNAL_SOCKET, SYSLOG_SOCKET, read_settings
+from ha.logd.model import Settings, Target
 from ha.root import Root
 from ha.shell import BeatTimes, run_worker
-from ha.whole_file import config_text
-
-FORMAT_VARIABLE = "HA_LOG_FORMAT"
-"""An environment variable, text or json, that overrides the configuration files."""
-
-SYSLOG_SOCKET = "/dev/log"
-JOURNAL_SOCKET = "/run/systemd/journal/socket"
 
 EXIT_CONFIG = 78  # sysexits.h: EX_CONFIG
 
@@ -64,19 +56,3 @@ def _file(root: Root, name: str, mode: int) -> File:
     """Return a log file. While ACLs are enabled, the log directory is closed, and a file outside it is private."""
     path = root.path(name)
     return File(path, mode, lambda: root.log_dir not in path.parents and restrictions.load(root) is not None)
-
-
-def default_settings(root: Root) -> Settings:
-    """Return the settings that apply where no file sets one. Only the machine's own node logs to syslog unasked."""
-    syslog, journal = (os.path.realpath(root.path(path)) for path in (SYSLOG_SOCKET, JOURNAL_SOCKET))
-    has_journal = os.path.exists(journal) and os.path.dirname(syslog) == os.path.dirname(journal)
-    return Settings(facility="" if root.prefix else DEFAULT_FACILITY, is_facility_default=True, has_journal=has_journal)
-
-
-def read_settings(root: Root) -> Settings:
-    """Read ha.cf, logd.cf and HA_LOG_FORMAT, each overriding the one before. Raises ConfigError."""
-    settings = read_ha_cf(config_text(root.ha_cf), str(root.ha_cf), default_settings(root))
-    path = root.config_dir / "logd.cf"
-    settings = read_logd_cf(config_text(path), str(path), settings)
-    override = os.environ.get(FORMAT_VARIABLE)
-    return settings if override is None else replace(settings, format=log_format(override, FORMAT_VARIABLE))

@@ -6,7 +6,7 @@ from __future__ import annotations
 import os
 
 from ha.lrm.core import build
-from ha.lrm.io import AgentAdapter
+from ha.lrm.io.agents import AgentAdapter
 from ha.root import Root
 from ha.runner.spool import Spool
 from ha.shell import run_worker

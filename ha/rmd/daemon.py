@@ -18,8 +18,8 @@ from setproctitle import setproctitle
 
 import ha
 from ha import system_calls, whole_file
-from ha.apphbd.daemon import read_settings as read_apphbd_settings
 from ha.apphbd.io import stop_notice
+from ha.apphbd.io.settings import read_settings as read_apphbd_settings
 from ha.directives import ConfigError
 from ha.environment.settings import pass_to_workers
 from ha.ipc.other_cluster import forget_other_cluster

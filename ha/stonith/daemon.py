@@ -8,7 +8,8 @@ from ha.runner.spool import Spool
 from ha.shell import run_worker
 from ha.shell.adapters import Adapter
 from ha.stonith.core import build
-from ha.stonith.io import FenceAdapter, SbdAdapter
+from ha.stonith.io.agents import FenceAdapter
+from ha.stonith.io.sbd import SbdAdapter
 
 
 def main(root: Root) -> int:

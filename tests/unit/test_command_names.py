@@ -21,7 +21,7 @@ from ha.admin.command_names import (
     switch,
 )
 from ha.cli.manuals.content import commands
-from ha.client.check import current_findings
+from ha.client.check.examination import current_findings
 from ha.client.check.watched_files import WatchedFiles
 from ha.client.errors import ClientError
 from ha.rmd.io.pacemaker import running_pacemaker

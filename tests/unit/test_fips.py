@@ -19,7 +19,7 @@ from ha.ccm.io.s3 import s3_register
 from ha.ccm.io.transport import Tls
 from ha.cib.model.document import Document
 from ha.cli.ha.root_group import main
-from ha.client.check import current_findings
+from ha.client.check.examination import current_findings
 from ha.client.check.fips_mode import fips_findings
 from ha.client.exit_codes import Exit
 from ha.crypto import blake2b, checksum, fips, libcrypto

@@ -19,7 +19,7 @@ from ha.admin.kit import systemd
 from ha.admin.kit.cib_text import parsed, view
 from ha.cib.io.pacemaker_folder import FOLDER
 from ha.cib.language.node_names import node_key
-from ha.client import check
+from ha.client.check import examination
 from ha.client.fence_state.prediction import Fencer
 from ha.client.rehearsal.fence_devices import fence_agents, fencing_of
 from ha.client.source import dlm as dlm_source
@@ -83,11 +83,11 @@ def _other_layer(root: Root, target: Manager) -> Concern:
 
 def _findings(root: Root, data: bytes, cluster: Cluster) -> Iterator[Concern]:
     """Yield the findings of `ha config check`. A mistake in the CIB does not block, since Pacemaker has it too."""
-    for each in check.before_start(root, data, cluster):
+    for each in examination.before_start(root, data, cluster):
         concern = blocker if each.severity == "error" else difference
         code = each.code if each.code in _OWN_CODES else "files"
         yield concern(code, each.text, each.remedy or "correct the file", each.subjects)
-    for each in check.cib_findings(root, data, cluster):
+    for each in examination.cib_findings(root, data, cluster):
         if each.code != "no-fencing":  # `differences` has this with the length of the takeover grace
             yield difference(each.code if each.code in _OWN_CODES else "cib", each.text, each.remedy, each.subjects)
 

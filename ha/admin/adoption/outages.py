@@ -17,8 +17,8 @@ from ha.cib.language import scores
 from ha.cib.language.options import ClusterOptions
 from ha.client.fence_state.prediction import Fencer
 from ha.client.proposals import enumerate_names
-from ha.crm.core.takeover import verdict
 from ha.crm.model.configuration import read_configuration
+from ha.crm.model.recovery import verdict
 from ha.crm.model.status import NodeRecord
 from ha.crm.model.two_nodes import committed_policy
 from ha.pe.core.constraints.section import read_constraints

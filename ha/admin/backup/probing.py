@@ -19,7 +19,7 @@ from ha.client.errors import ClientError
 from ha.config.agent_files import AgentFiles
 from ha.config.agent_metadata import Agent
 from ha.crm.model import FEATURE_SET
-from ha.haresources.core.record import RECORD, Record
+from ha.haresources.model.record import RECORD, Record
 from ha.lrm import msg as lrm
 from ha.lrm.model import codes
 from ha.lrm.model.classes import CallError, Surroundings, call, ocf_code

@@ -9,14 +9,14 @@ from lxml.etree import _Element as Element
 from ha.admin.setup.placing import cib_files, place
 from ha.ccm.model import state as ccm_state
 from ha.ccm.msg import NodeList, next_era
-from ha.cib.core.loading import rebuild
-from ha.cib.core.replica import Replica
 from ha.cib.io.files import CibFiles
 from ha.cib.io.pacemaker_folder import PacemakerFolder
 from ha.cib.language.parse import parse
 from ha.cib.language.refusal import Refusal
 from ha.cib.language.web_tokens import token_entries
 from ha.cib.model.document import Document
+from ha.cib.model.loading import rebuild
+from ha.cib.model.replica import Replica
 from ha.cib.model.store import LoadedCib
 from ha.cib.model.version import numbers_of
 from ha.client.errors import ClientError

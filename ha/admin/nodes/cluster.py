@@ -25,6 +25,7 @@ from ha.client.fencing import requests as fencing
 from ha.client.proposals import Proposal, Result, commit, read_cluster
 from ha.client.source import cluster_layer
 from ha.client.source.arbiter import device_obstacle
+from ha.client.source.cluster_layer import current_view
 from ha.client.source.member_reports import member_reports
 from ha.client.source.workers import ASK_TIMEOUT_MS
 from ha.client.status.reading import read_status
@@ -66,7 +67,7 @@ class LiveCluster:
 
     def facts(self) -> Facts:
         listed, cluster = nodes.node_list(self._root), read_cluster(self._root)
-        view, votes = nodes.current_view(self._root), {each.name: each.votes for each in listed.nodes}
+        view, votes = current_view(self._root), {each.name: each.votes for each in listed.nodes}
         online = frozenset(each.name for each in listed.nodes if each.member)
         has_device = cluster_layer.node_settings(self._root).quorum_device_wait_ms is not None
         agreed = stored_state.membership(self._root).nodes
@@ -142,7 +143,7 @@ class LiveCluster:
 
     def _await_list(self, node: str, *, is_listed: bool) -> None:
         def is_outdated() -> bool:
-            view = nodes.current_view(self._root)
+            view = current_view(self._root)
             return view is None or (node in view.votes) != is_listed
 
         if wait_while(is_outdated, self._timeout_s):

@@ -15,18 +15,9 @@ from msgspec.structs import replace
 from ha.attrd import model
 from ha.attrd.core.context import Caller, Context
 from ha.attrd.core.table import AttributeTable, spreads
-from ha.attrd.msg import Entry, KeepAttributes
+from ha.attrd.model import STORAGE_KEY, Saved
+from ha.attrd.msg import KeepAttributes
 from ha.machine import Persist
-
-STORAGE_KEY = "kept"
-"""The name under which the attributes are stored on disk."""
-
-
-class Saved(msgspec.Struct):
-    """The stored form: this node's public attributes that agents had set, and the boot in which they were saved."""
-
-    boot_id: str = ""
-    entries: list[Entry] = []
 
 
 class SavedAttributes:

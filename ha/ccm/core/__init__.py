@@ -17,7 +17,6 @@
     view_proof      proof, for workers, that the view is still current
     next_view       the members of a new view, and who joined or was lost
     view_status     whether a group has quorum and a view is settled
-    quorum          the quorum rules
     last_man        withdrawing the right to start alone before the peer joins
     node_changes    adding and deleting nodes at run time
     forced_quorum   continuing without quorum on an operator's command
@@ -54,7 +53,7 @@ Why it is safe
 * A view is delivered only after every member has promised it durably, in the node incarnation that the view names.
 * Instances grow on every node, across crashes too. Each promise is greater than the last, and a view is installed only
   while it is the node's latest promise. A member may skip a view, but never returns to one.
-* Majorities intersect. `quorum` explains why both nodes of a two-node cluster never have quorum separately, and
+* Majorities intersect. `model.quorum` explains why both nodes of a pair never have quorum separately, and
   `node_changes` why that holds while nodes are added and deleted.
 * A restarted worker resumes its view only if all members still hold it or are about to, and it has promised nothing
   since. A new node incarnation never resumes a view.
@@ -68,10 +67,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ha.ccm.core import quorum
 from ha.ccm.core.context import Context
 from ha.ccm.core.membership import Ccm
 from ha.ccm.core.tie_breaker import TieBreaker
+from ha.ccm.model import quorum
 from ha.ccm.msg import NodeList
 from ha.heartbeat.model.tie_breaker import TieBreakerConfig
 from ha.machine import Machine

@@ -8,10 +8,9 @@ from collections.abc import Iterable, Iterator
 from msgspec.structs import replace
 
 from ha.ccm import model
-from ha.ccm.core import quorum
 from ha.ccm.core.connectivity import Connectivity, is_withdrawn
-from ha.ccm.core.quorum import Facts
-from ha.ccm.model import State
+from ha.ccm.model import State, quorum
+from ha.ccm.model.quorum import Facts
 from ha.ccm.msg import Change, Ended, EventName, MembershipEvent, NodeList, View, ViewId, lives
 from ha.log_events import NodeFenced
 from ha.machine import Instant, Local, Outbox, Persist

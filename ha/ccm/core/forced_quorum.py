@@ -24,8 +24,8 @@ from collections.abc import Iterable, Iterator, Set
 
 from ha.ccm.core.context import Context
 from ha.ccm.core.node_changes import NodeChanges
-from ha.ccm.core.quorum import TwoNode
 from ha.ccm.core.view_status import ViewStatus
+from ha.ccm.model.quorum import TwoNode
 from ha.ccm.msg import Ended, GoingOn, GoOnWithout, NodeList, next_era
 from ha.heartbeat.model.ha_cf import MAX_NODES
 from ha.machine import Remote

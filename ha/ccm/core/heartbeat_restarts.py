@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from ha.ccm.core.connectivity import SETTLED
 from ha.ccm.core.context import Context
-from ha.ccm.core.quorum import TwoNode
+from ha.ccm.model.quorum import TwoNode
 from ha.heartbeat.msg import NodeStatus
 
 TIMER = "unconfirmed"

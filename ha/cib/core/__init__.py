@@ -4,8 +4,6 @@
 machine     dispatches events to the parts below
 context     the outbox and the state that all parts share
 On every node:
-replica     the newest version, the committed version, and those between them
-loading     rebuilding the replica from disk
 journal     group commit to disk
 readers     queries, publication in shared memory, and subscribers
 users       the user behind a request
@@ -24,6 +22,8 @@ commits     the commit point
 undo        taking back the uncommitted changes of a node that has lost its only peer
 replies     answers to writes
 storage     how many disks must store a change
+
+The `replica` with its versions, and its `loading` from disk, are in ha.cib.model, because a backup needs them too.
 """
 
 from __future__ import annotations

@@ -20,7 +20,6 @@ from ha.cib.core.callers import Callers
 from ha.cib.core.context import Context
 from ha.cib.core.followers import MAX_IN_FLIGHT, Followers
 from ha.cib.core.peer_wait import PeerWait
-from ha.cib.core.replica import Replica
 from ha.cib.core.replies import Replies, Requester
 from ha.cib.core.storage import Disks
 from ha.cib.language.refusal import Rc, Refusal
@@ -28,6 +27,7 @@ from ha.cib.model import survivor_writes
 from ha.cib.model.acl import PRIVILEGED_NAMES, Permissions, User, acls_apply_to
 from ha.cib.model.edit import Transaction
 from ha.cib.model.operations import stamp
+from ha.cib.model.replica import Replica
 from ha.cib.model.schema import Schema
 from ha.cib.model.ticket_writes import TicketWrite, may_concern_tickets
 from ha.cib.model.validated_write import apply_write

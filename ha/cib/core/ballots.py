@@ -9,7 +9,7 @@ from collections.abc import Collection
 from ha.ccm.msg import ViewId
 from ha.cib.core.context import Context
 from ha.cib.core.followers import MAX_IN_FLIGHT
-from ha.cib.core.replica import Replica
+from ha.cib.model.replica import Replica
 from ha.cib.msg import Ballot, Version
 from ha.machine import Instant
 

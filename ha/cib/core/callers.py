@@ -19,10 +19,10 @@ from ha.ccm.msg import ViewId
 from ha.cib.core.context import Caller, Context
 from ha.cib.core.peer_wait import PeerWait
 from ha.cib.core.readers import Readers
-from ha.cib.core.replica import Replica
 from ha.cib.language.limits import MAX_DOCUMENT_BYTES
 from ha.cib.language.refusal import Rc
 from ha.cib.model.acl import User
+from ha.cib.model.replica import Replica
 from ha.cib.model.survivor_writes import PreparedChange, may_wait
 from ha.cib.model.ticket_writes import may_concern_tickets
 from ha.cib.msg import Forward, StillWaiting, Write, Written

@@ -12,10 +12,10 @@ from collections import deque
 from ha.cib.core.context import Context
 from ha.cib.core.followers import Followers
 from ha.cib.core.readers import Readers
-from ha.cib.core.replica import Replica
 from ha.cib.core.replies import Replies
 from ha.cib.core.storage import Disks
 from ha.cib.core.undo import Undo
+from ha.cib.model.replica import Replica
 from ha.cib.msg import OPENING, Leading, Written
 from ha.machine import Local
 

@@ -20,7 +20,7 @@ from msgspec import Struct, field
 
 from ha.cib.core.context import Context
 from ha.cib.core.member import whole_of
-from ha.cib.core.replica import Replica
+from ha.cib.model.replica import Replica
 from ha.cib.msg import Ballot, Collect, Commit, Entry, Fetch, Have, Propose
 from ha.machine import Instant
 

@@ -18,7 +18,7 @@ from collections.abc import Set
 
 from ha.ccm.msg import ViewId
 from ha.cib.core.context import Context
-from ha.cib.core.replica import Replica
+from ha.cib.model.replica import Replica
 from ha.cib.model.store import NEWER, KeepDropped
 from ha.cib.msg import Discarded, Fork, Position
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from ha.cib.core.context import Context
-from ha.cib.core.replica import Replica
+from ha.cib.model.replica import Replica
 from ha.cib.model.store import MAX_JOURNAL_BYTES, AppendRecords, Change, CheckpointCib, Record, encode_record
 from ha.cib.msg import Entry
 from ha.ipc.disks import HANGS, WRITE_TIMEOUT_MS, failure_note, recovery_note

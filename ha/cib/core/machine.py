@@ -12,15 +12,15 @@ from ha.cib.core.callers import Callers
 from ha.cib.core.context import Caller, Context
 from ha.cib.core.forks import save_newer
 from ha.cib.core.journal import Journal
-from ha.cib.core.loading import rebuild
 from ha.cib.core.member import Member
 from ha.cib.core.peer_wait import PeerWait
 from ha.cib.core.readers import Readers
-from ha.cib.core.replica import Replica
 from ha.cib.core.users import Request, Users
 from ha.cib.core.writer import Phase, Writer
 from ha.cib.model.acl import User
 from ha.cib.model.document import Document
+from ha.cib.model.loading import rebuild
+from ha.cib.model.replica import Replica
 from ha.cib.model.schema import Schema
 from ha.cib.model.store import KeepDropped, LoadCib, LoadedCib, Promise
 from ha.cib.msg import (

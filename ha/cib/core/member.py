@@ -18,9 +18,9 @@ from ha.cib.core.context import Context
 from ha.cib.core.forks import is_newer, save_newer
 from ha.cib.core.journal import Journal
 from ha.cib.core.readers import Readers
-from ha.cib.core.replica import Mismatch, Pending, Replica
 from ha.cib.core.tickets import report_of
 from ha.cib.language.refusal import Refusal
+from ha.cib.model.replica import Mismatch, Pending, Replica
 from ha.cib.model.store import Promise
 from ha.cib.msg import (
     OPENING,

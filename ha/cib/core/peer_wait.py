@@ -18,8 +18,8 @@ from __future__ import annotations
 
 from ha.ccm.msg import View
 from ha.cib.core.context import Context
-from ha.cib.core.replica import Replica
 from ha.cib.language.option_sets import cluster_options
+from ha.cib.model.replica import Replica
 from ha.cib.msg import PeerFencing
 from ha.machine import Instant
 

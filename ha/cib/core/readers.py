@@ -12,12 +12,12 @@ from lxml import etree
 from msgspec import Struct
 
 from ha.cib.core.context import Caller, Context
-from ha.cib.core.replica import Pending, Replica
 from ha.cib.language.refusal import Rc, Refusal
 from ha.cib.model.acl import Permissions, User, acls_apply_to
 from ha.cib.model.document import Document, Snapshot
 from ha.cib.model.query import answer
 from ha.cib.model.remote_users import answer_remote_query
+from ha.cib.model.replica import Pending, Replica
 from ha.cib.model.sections import SECTIONS
 from ha.cib.model.store import PublishCib, encode_requests
 from ha.cib.msg import Answer, Changed, Entry, Query, Version, Written

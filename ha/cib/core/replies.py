@@ -8,8 +8,8 @@ from collections.abc import Callable
 from msgspec import Struct
 
 from ha.cib.core.context import Context
-from ha.cib.core.replica import Replica
 from ha.cib.language.refusal import Refusal
+from ha.cib.model.replica import Replica
 from ha.cib.model.store import MAX_REQUESTS
 from ha.cib.msg import Forwarded, Written
 

@@ -19,9 +19,9 @@ from collections.abc import Collection
 
 from ha.cib.core.context import Context
 from ha.cib.core.followers import RESEND_MS, Followers
-from ha.cib.core.replica import Replica
 from ha.cib.language.limits import MAX_DOCUMENT_BYTES
 from ha.cib.model.patience import allowance_ms
+from ha.cib.model.replica import Replica
 from ha.cib.msg import OPENING, Waiting
 from ha.machine import Instant, Local
 

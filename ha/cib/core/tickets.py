@@ -8,9 +8,9 @@ from collections.abc import Mapping
 from lxml import etree
 
 from ha.cib.core.context import Context
-from ha.cib.core.replica import Replica
 from ha.cib.language.parse import parse
 from ha.cib.language.refusal import Refusal
+from ha.cib.model.replica import Replica
 from ha.cib.model.ticket_merge import MemberTickets, merge_tickets
 from ha.cib.model.tickets import States, states_in
 from ha.cib.msg import TicketReport

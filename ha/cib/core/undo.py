@@ -15,10 +15,10 @@ from collections import deque
 
 from msgspec import Struct
 
-from ha.cib.core.replica import Replica
 from ha.cib.model.diff import reconcile
 from ha.cib.model.document import Document, Snapshot, attributes_of
 from ha.cib.model.edit import PASSING_ATTRIBUTES, Transaction
+from ha.cib.model.replica import Replica
 from ha.cib.msg import Entry
 
 

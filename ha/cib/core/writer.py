@@ -37,7 +37,6 @@ from ha.cib.core.journal import Journal
 from ha.cib.core.member import install
 from ha.cib.core.peer_wait import PeerWait
 from ha.cib.core.readers import Readers
-from ha.cib.core.replica import Mismatch, Replica
 from ha.cib.core.replies import Replies, Requester
 from ha.cib.core.storage import Disks
 from ha.cib.core.stragglers import Stragglers
@@ -47,6 +46,7 @@ from ha.cib.language.refusal import Refusal
 from ha.cib.model.edit import Transaction
 from ha.cib.model.node_entries import fold_node_names
 from ha.cib.model.operations import set_version
+from ha.cib.model.replica import Mismatch, Replica
 from ha.cib.model.schema import Schema
 from ha.cib.model.store import Promise
 from ha.cib.model.tickets import states_in, store_states

@@ -27,7 +27,7 @@ from ha.cib.model.sections import SECTIONS
 from ha.directives import ConfigError
 from ha.ipc import restrictions
 from ha.ipc.restrictions import Readers, Restrictions
-from ha.logd.daemon import read_settings
+from ha.logd.io.settings import read_settings
 from ha.root import Root
 
 NOT_OWNER = stat.S_IRWXG | stat.S_IRWXO

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import mmap
 from collections.abc import Callable
+from typing import TYPE_CHECKING
 
 from lxml import etree
 
@@ -27,7 +28,9 @@ from ha.cib.model.document import Document
 from ha.cib.model.edit import Transaction
 from ha.cib.msg import CibCopy, CibGone, ReadCib
 from ha.root import Root
-from ha.shell import Loop
+
+if TYPE_CHECKING:
+    from ha.shell import Loop
 
 ATTEMPTS = 50
 """How often reading the newest generation is tried. An attempt fails if the generation is replaced meanwhile."""

@@ -9,7 +9,7 @@ Rule. A change counts as durable when it is on the disks of one of these sets of
 * A majority of the whole cluster, for the same reason.
 * One node of a two-node cluster. The other node has every change in memory before it is acknowledged, and accepts no
   further one before its own disk has them all. After a power cut it has no quorum without the first node
-  (`ha.ccm.core.quorum`).
+  (`ha.ccm.model.quorum`).
 """
 
 from __future__ import annotations

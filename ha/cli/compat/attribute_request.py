@@ -19,7 +19,8 @@ from ha.client.editing.transient import set_transient
 from ha.client.errors import ClientError, SourceError
 from ha.client.exit_codes import Exit, words
 from ha.client.source.attributes import name_pattern
-from ha.client.source.cib import chosen_file, open_cib
+from ha.client.source.cib import open_cib
+from ha.client.source.cib_choice import chosen_file
 from ha.client.source.nodes import find_node, target_node
 from ha.client.source.pairs import NODE_SECTIONS, SECTIONS, Pair, Pairs, listed
 from ha.escaping import printable

@@ -23,7 +23,8 @@ from ha.cli.compat.tool_options import ToolParser
 from ha.cli.render.result import Result, add_version, text_element
 from ha.client.errors import ClientError, SourceError
 from ha.client.exit_codes import Exit
-from ha.client.source.cib import CibSource, chosen_file, open_cib, shadow_file
+from ha.client.source.cib import CibSource, open_cib
+from ha.client.source.cib_choice import chosen_file, shadow_file
 from ha.client.source.xml_input import STANDARD_INPUT, read_file
 from ha.escaping import printable
 from ha.root import Root

@@ -19,7 +19,7 @@ from ha.cli.compat.tool_options import ToolParser, exit_code_of, tool_main
 from ha.cli.render.result import emit
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
-from ha.client.source.cib import require_local_cluster
+from ha.client.source.cib_choice import require_local_cluster
 from ha.rmd.io import pidfile
 from ha.root import Root, RootError
 

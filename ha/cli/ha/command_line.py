@@ -24,7 +24,7 @@ from ha.cli.ha import foreign_words
 from ha.cli.ha.conventions import OUTPUT_HELP
 from ha.cli.render import json_answer, terminal
 from ha.cli.render.json_answer import OPTION
-from ha.client.source.cib import require_local_cluster
+from ha.client.source.cib_choice import require_local_cluster
 from ha.errors import with_remedy
 from ha.ipc.other_cluster import forget_other_cluster
 

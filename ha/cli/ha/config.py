@@ -12,7 +12,7 @@ from ha.cli.ha.config_suggestions import suggestions
 from ha.cli.ha.conventions import examples, output_option, root_option
 from ha.cli.ha.convert import convert
 from ha.cli.render.terminal import Styled, line, print_json
-from ha.client.check import examine
+from ha.client.check.examination import examine
 from ha.client.exit_codes import Exit
 from ha.root import Root
 

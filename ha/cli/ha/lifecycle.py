@@ -7,7 +7,7 @@ from pathlib import Path
 
 import click
 
-from ha.admin import lifecycle
+from ha.admin import lifecycle, stopping_all
 from ha.admin.kit.shell import playground_folder
 from ha.cli.ha.changing import show_actions, show_result, waiting
 from ha.cli.ha.conventions import Mode, change_options, examples, root_option
@@ -93,7 +93,7 @@ def stop(everywhere: bool, mode: Mode, root: Root) -> None:
     if mode.dry_run:
         terminal.line(f"The cluster would be stopped on {'all nodes' if everywhere else own}.")
         if has_crm:
-            plan = lifecycle.propose_emptying(root, everywhere=everywhere).plan
+            plan = stopping_all.propose_emptying(root, everywhere=everywhere).plan
             record_plan(plan)
             show_actions(plan)
         return
@@ -110,13 +110,13 @@ def _stop_others(root: Root, mode: Mode, has_crm: bool) -> None:
     if has_crm:
         try:
             with waiting("stopping all resources") as on_progress:
-                result = lifecycle.stop_all_resources(root, timeout_s=mode.timeout_s, on_progress=on_progress)
+                result = stopping_all.stop_all_resources(root, timeout_s=mode.timeout_s, on_progress=on_progress)
             show_result(result)
         except ClientError as error:
             remedy = f"To end their standby, run: ha node online {' '.join(listed)}"
             raise caused_by([error], f"{error}\nno node was stopped. ", remedy) from error
     with terminal.progress("stopping the other nodes"):
-        stopped = lifecycle.stop_others(root, _machines(root), timeout_s=mode.timeout_s)
+        stopped = stopping_all.stop_others(root, _machines(root), timeout_s=mode.timeout_s)
     if stopped:
         terminal.line(f"the cluster is stopped on {', '.join(stopped)}")
     if absent := [name for name in listed if name not in (*stopped, root.node_name())]:

@@ -16,7 +16,7 @@ from ha.cli.ha import command_line
 from ha.cli.ha.failure import exit_on_error
 from ha.cli.render import json_answer, terminal
 from ha.client.exit_codes import Exit
-from ha.client.source.cib import noting_delayed_writes
+from ha.client.source.delayed_writes import noting_delayed_writes
 from ha.errors import remedy_of
 
 

@@ -26,7 +26,7 @@ from ha.cli.render.status import status_lines
 from ha.cli.render.status_style import Style
 from ha.cli.report.cibs import Cibs, parsed
 from ha.cli.report.settings_files import masked_corosync_conf, masked_ha_cf, masked_keys, secrets_of_stanza
-from ha.client.check import examine
+from ha.client.check.examination import examine
 from ha.client.errors import ClientError, SourceError
 from ha.client.secrets.declared import DeclaredSecrets, declared_secrets
 from ha.client.source.cib import connect

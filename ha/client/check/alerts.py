@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterator
 from lxml.etree import _Element as Element
 
 from ha.client.problems import Problem, distinct, warning
-from ha.client.source.cib import chosen_file
+from ha.client.source.cib_choice import chosen_file
 from ha.client.source.member_reports import member_reports
 from ha.config.alert_parameters import BEFORE_FORMATS, DEFAULT_FORMAT, format_of
 from ha.config.name_lists import listed

@@ -7,7 +7,8 @@ import time
 
 from msgspec.structs import replace
 
-from ha.client.check import examine_unattended, shared_result
+from ha.client.check import shared_result
+from ha.client.check.examination import examine_unattended
 from ha.client.check.shared_result import NodeCheck
 from ha.client.check.watched_files import WatchedFiles
 from ha.client.source.idle import version_here

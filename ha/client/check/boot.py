@@ -13,11 +13,10 @@ import os
 from msgspec import Struct
 
 from ha.client.source.cluster_layer import is_corosync
+from ha.client.source.command_names import SWITCH_MARK
 from ha.config.agent_files import UNIT_DIRECTORIES
 from ha.root import Root
 
-SWITCH_MARK = b"# Installed by `ha commands switch`"
-"""The beginning of a pacemaker.service that starts Heartbeat."""
 _LASTING_DIRECTORIES = tuple(each for each in UNIT_DIRECTORIES if not each.startswith("/run/"))
 
 

@@ -16,7 +16,7 @@ from ha.client.check.fence_traps import fence_traps
 from ha.client.check.resource_checks import ResourceChecks
 from ha.client.check.two_nodes import is_pair
 from ha.client.problems import Problem, error, problem, warning
-from ha.client.source.cib import chosen_file
+from ha.client.source.cib_choice import chosen_file
 from ha.client.source.member_reports import MemberReport, member_reports
 from ha.config import validation
 from ha.config.agents import Catalog

@@ -6,12 +6,12 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator
 
-from ha.apphbd.daemon import read_settings
+from ha.apphbd.io.settings import read_settings
 from ha.client.fence_state.document import nodes_by_obstacle
 from ha.client.fence_state.sbd_slots import wrong_slots
 from ha.client.problems import Problem, Severity, error, problem, warning
 from ha.client.source import optional
-from ha.client.source.cib import chosen_file
+from ha.client.source.cib_choice import chosen_file
 from ha.root import Root
 from ha.saved_text import ConfigError
 from ha.sbd.settings import SbdSettings, read_sbd_settings, refuse_shared_watchdog

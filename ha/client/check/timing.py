@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from ha.apphbd.daemon import read_settings as read_apphbd_settings
+from ha.apphbd.io.settings import read_settings as read_apphbd_settings
 from ha.apphbd.model import read_apphbd_cf
 from ha.cib.language.option_sets import cluster_options
 from ha.cib.language.option_types import AUTO

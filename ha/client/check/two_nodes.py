@@ -10,7 +10,7 @@ from ha.cib.language.node_names import node_key
 from ha.client.fence_state import history
 from ha.client.fence_state.prediction import Fencer
 from ha.client.problems import Problem, warning
-from ha.client.source.cib import chosen_file
+from ha.client.source.cib_choice import chosen_file
 from ha.corosync.io import conf
 from ha.crm.model import two_nodes
 from ha.crm.model.priorities import priorities

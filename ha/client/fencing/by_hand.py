@@ -8,11 +8,11 @@ from typing import Literal
 from msgspec import Struct
 
 from ha.cib.language.node_names import is_same_node, node_key
-from ha.client import nodes
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.fencing import requests
 from ha.client.proposals import read_cluster
+from ha.client.source.cluster_layer import current_view
 from ha.client.source.names import unknown_name
 from ha.client.source.workers import require_running_cluster
 from ha.root import Root
@@ -40,7 +40,7 @@ def target(root: Root, name: str, *, must_be_lost: bool = False) -> Target:
     if node is None and name not in levels:
         raise unknown_name("node", name, [*levels, *(each.name for each in cluster.nodes)])
     remedy = f"To fence it, run: ha fencing fence {name}"
-    if must_be_lost and (view := nodes.current_view(root)) is not None and name in view.names():
+    if must_be_lost and (view := current_view(root)) is not None and name in view.names():
         raise ClientError(Exit.UNSAFE, f"{name} is a member, so it is not off. ", remedy)
     if must_be_lost and node is not None and node.is_remote_kind and node.online and not node.unclean:
         raise ClientError(Exit.UNSAFE, f"{name} is connected, so it is not off. ", remedy)

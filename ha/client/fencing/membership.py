@@ -14,6 +14,7 @@ from ha.client import nodes
 from ha.client.errors import ClientError, caused_by
 from ha.client.exit_codes import Exit
 from ha.client.fencing.requests import confirm
+from ha.client.source.cluster_layer import current_view
 from ha.client.source.names import unknown_name
 from ha.client.source.workers import ask
 from ha.heartbeat.msg import Accusations, GetAccusations
@@ -57,7 +58,7 @@ def go_on_without(root: Root, names: Iterable[str]) -> Remaining:
             text = "not all remaining nodes have agreed yet; a node that cannot write its CIB does not. "
             raise ClientError(Exit.ERROR, text, "Try again")
         time.sleep(POLL_S)
-    view = nodes.current_view(root)
+    view = current_view(root)
     deleted = tuple(name for name in lost if view is not None and name not in view.votes)
     for name in deleted:
         try:

@@ -17,9 +17,9 @@ from ha.client.forecast.quorum import Survivors
 from ha.client.forecast.settings import Settings
 from ha.client.forecast.takeover import Takeover, apply_verdict
 from ha.client.problems import Problem, error
-from ha.crm.core.takeover.verdict import WaitUntil
 from ha.crm.model.configuration import Configuration
 from ha.crm.model.priorities import weight_of
+from ha.crm.model.recovery.verdict import WaitUntil
 from ha.crm.model.takeover import detection_skew_ms
 from ha.crm.model.two_nodes import fences_for_quorum, keeps_resources, peer_delays_ms
 from ha.pe.model.commitments import StopCommitment

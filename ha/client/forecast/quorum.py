@@ -9,11 +9,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ha.ccm.core.quorum import Facts, choose
+from ha.ccm.model.quorum import Facts, choose
 from ha.cib.language.node_names import node_key
 from ha.client.forecast.settings import Settings, VoteQuorum
-from ha.corosync.core.membership.quorum import share_of_votes, why_no_quorum
-from ha.corosync.core.membership.wire import Standing
+from ha.corosync.model.quorum import share_of_votes, why_no_quorum
+from ha.corosync.model.standing import Standing
 
 
 class Survivors:

@@ -6,7 +6,7 @@ from __future__ import annotations
 from msgspec import Struct
 
 from ha import node_config
-from ha.apphbd.daemon import read_settings as read_apphbd_settings
+from ha.apphbd.io.settings import read_settings as read_apphbd_settings
 from ha.ccm.msg import GetMembership, MembershipEvent, View
 from ha.cib.language.node_names import node_key
 from ha.client.errors import ClientError

@@ -11,9 +11,9 @@ from lxml.etree import _Element as Element
 from ha.cib.language.node_names import node_key
 from ha.cib.language.survivor import Survivor
 from ha.client.problems import Problem, error
-from ha.crm.core.takeover import verdict
-from ha.crm.core.takeover.commitments import commitments_for
 from ha.crm.model.configuration import Configuration
+from ha.crm.model.recovery import verdict
+from ha.crm.model.recovery.commitments import commitments_for
 from ha.crm.model.status import NodeRecord, Status
 from ha.pe.simulate.edited_cib import EditedCib
 

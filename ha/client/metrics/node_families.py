@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import TypeVar
 
 from ha.apphbd.msg import ClientLine, Clients, GetClients
-from ha.ccm.core import quorum
+from ha.ccm.model import quorum
 from ha.ccm.msg import GetMembership, MembershipEvent, RingStatus, View
 from ha.cib.msg import GetStorage, Storage
 from ha.client.metrics import group_families

@@ -12,7 +12,7 @@ from ha.cib.io.users import named_user, whole_cib_readers
 from ha.cib.language.xml_text import quoteattr
 from ha.cib.model.acl import Permissions, User, acls_apply_to
 from ha.cib.model.document import attributes_of
-from ha.client.source.cib import chosen_file
+from ha.client.source.cib_choice import chosen_file
 from ha.ipc import restrictions
 from ha.ipc.accounts import groups_of, name_of
 from ha.root import Root

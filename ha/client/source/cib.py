@@ -1,16 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Chooses and opens a tool's CIB: that of the running cluster, a file (CIB_file), or a shadow copy (CIB_shadow).
-
-All of Pacemaker's tools honour these two variables, and `pcs -f FILE` works by setting CIB_file.
-"""
+"""Opens, reads and writes a tool's CIB: that of the running cluster, or the file that `cib_choice` names."""
 
 from __future__ import annotations
 
 import contextlib
 import os
 from collections.abc import Callable, Iterator
-from contextvars import ContextVar
-from pathlib import Path
 from typing import Protocol
 
 from lxml import etree
@@ -24,10 +19,11 @@ from ha.cib.model.query import address_of, answer, select
 from ha.cib.msg import Answer, Operation, Query, StillWaiting, Write, Written
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
+from ha.client.source.cib_choice import chosen_file, require_local_cluster
+from ha.client.source.delayed_writes import report_delayed_write
 from ha.client.source.file import CibFile
 from ha.ipc.client import Connection, NotConnected, TimedOut, listens
 from ha.ipc.limits import CONNECT_TIMEOUT_MS
-from ha.ipc.other_cluster import other_cluster_refusal
 from ha.machine import Message
 from ha.root import Root
 
@@ -36,18 +32,6 @@ QUICK_QUERY_TIMEOUT_MS = 300
 """How long a query waits for a hung or busy cib worker before it falls back to shared memory."""
 MAX_SHARED_BYTES = 1024 * 1024
 """The largest CIB that is read from shared memory. A larger one is faster to request from the cib worker."""
-
-_on_delayed: ContextVar[Callable[[], None]] = ContextVar("on_delayed", default=lambda: None)
-
-
-@contextlib.contextmanager
-def noting_delayed_writes(on_delayed: Callable[[], None]) -> Iterator[None]:
-    """Within this context, call `on_delayed` once for each write that waits until this node's only peer is fenced."""
-    earlier = _on_delayed.set(on_delayed)
-    try:
-        yield
-    finally:
-        _on_delayed.reset(earlier)
 
 
 class CibSource(Protocol):
@@ -176,7 +160,7 @@ class LiveCib:
             nonlocal is_delayed
             if isinstance(answer, StillWaiting) and answer.for_fencing and not is_delayed:
                 is_delayed = True
-                _on_delayed.get()()
+                report_delayed_write()
             return isinstance(answer, StillWaiting)
 
         message = request(link.new_request_id())
@@ -216,43 +200,6 @@ def places(cib: bytes, xpath: str) -> list[str]:
     with SourceError.wrapping(Refusal):
         found = select(Document.from_bytes(cib).root, xpath)
     return [address_of(match) for match in found]
-
-
-PACEMAKER_CIB_FOLDER = "/var/lib/pacemaker/cib"
-"""The folder in which crmsh looks for root's shadow copies."""
-
-
-def shadow_file(name: str) -> Path:
-    """Return the path of the shadow copy `name`. Raises SourceError if the name is not a valid file name.
-
-    The folder is the one that crmsh uses: CIB_shadow_dir, or Pacemaker's folder (for root, if it exists), or TMPDIR.
-    """
-    if not name or "/" in name or "\0" in name:
-        raise SourceError(Exit.USAGE, f"{name!r} cannot name a shadow copy: ", "use letters and digits")
-    if folder := os.environ.get("CIB_shadow_dir"):
-        return Path(folder) / f"shadow.{name}"
-    if os.getuid() == 0 and os.path.isdir(PACEMAKER_CIB_FOLDER):
-        return Path(PACEMAKER_CIB_FOLDER) / f"shadow.{name}"
-    return Path(os.environ.get("TMPDIR") or "/tmp") / f"shadow.{name}"
-
-
-def chosen_file(*, shadow: bool = True) -> Path | None:
-    """Return the file that CIB_shadow or else CIB_file names, or None for the running cluster.
-
-    With `shadow=False`, CIB_shadow is ignored. Raises SourceError (102) if another cluster is addressed instead.
-    """
-    if shadow and (copy := os.environ.get("CIB_shadow")):
-        return shadow_file(copy)
-    if name := os.environ.get("CIB_file"):
-        return Path(name)
-    require_local_cluster()
-    return None
-
-
-def require_local_cluster() -> None:
-    """Raise SourceError (102) if CIB_server or CIB_port addresses another cluster."""
-    if refusal := other_cluster_refusal():
-        raise SourceError(Exit.NOT_CONNECTED, str(refusal)) from refusal
 
 
 def open_cib(root: Root, program: str, timeout_ms: int | None = None, *, shadow: bool = True) -> CibSource:

@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What commands need to know when the cluster layer is corosync: its settings, its node ids and its ring.
+"""What commands need to know of the cluster layer: its settings and members, and corosync's node ids and ring.
 
-The node list and the keys belong to corosync. The commands that would change them fail with the steps for corosync.
+corosync owns its node list and its keys. The commands that would change them fail with the steps for corosync.
 """
 
 from __future__ import annotations
 
 from ha import node_config
-from ha.ccm.msg import GetRing, RingStatus
+from ha.ccm.msg import GetMembership, GetRing, MembershipEvent, RingStatus, View
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.source.workers import ASK_TIMEOUT_MS, ask
@@ -86,3 +86,8 @@ def node_ids(root: Root, program: str = "ha") -> dict[str, int]:
 def read_ring(root: Root, timeout_ms: int = ASK_TIMEOUT_MS) -> RingStatus:
     """Return what corosync last reported to this node's ccm. Raises ClientError."""
     return ask(root, "ccm", RingStatus, lambda _: GetRing(), timeout_ms=timeout_ms)
+
+
+def current_view(root: Root) -> View | None:
+    """Return the membership as this node's ccm knows it, or None while the node is in no cluster."""
+    return ask(root, "ccm", MembershipEvent, lambda _: GetMembership()).view

@@ -24,6 +24,8 @@ SBIN = "/usr/sbin"
 DAEMON_FOLDER = "/usr/lib/pacemaker"
 OTHER_FOLDERS = ("/usr/bin", "/usr/share/heartbeat", "/usr/libexec/pacemaker")
 """Where Heartbeat 3, and Pacemaker on other distributions, have commands. Only existing names are switched there."""
+SWITCH_MARK = b"# Installed by `ha commands switch`"
+"""The beginning of a pacemaker.service that starts Heartbeat."""
 
 Provider = Literal["heartbeat", "other", "none"]
 

@@ -13,7 +13,7 @@ import msgspec
 
 from ha.escaping import printable
 from ha.log_events import LogEvent, event_of
-from ha.logd.daemon import read_settings
+from ha.logd.io.settings import read_settings
 from ha.logd.model import EVENT_SEPARATOR
 from ha.root import Root
 

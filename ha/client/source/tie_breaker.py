@@ -10,7 +10,7 @@ from ha.ccm import proof_file
 from ha.ccm.io import register_of
 from ha.ccm.model.proof import Proof, problem
 from ha.client.problems import Problem, error
-from ha.client.source.cib import chosen_file
+from ha.client.source.cib_choice import chosen_file
 from ha.heartbeat.io.config import load
 from ha.heartbeat.model.ha_cf import HaCfError
 from ha.root import Root

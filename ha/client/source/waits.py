@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from ha.client.source.cib import chosen_file
+from ha.client.source.cib_choice import chosen_file
 from ha.client.source.workers import ask_if_running
 from ha.crm.msg import GetState, State
 from ha.root import Root

@@ -9,7 +9,7 @@ from typing import TypeVar
 
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.source.cib import chosen_file
+from ha.client.source.cib_choice import chosen_file
 from ha.ipc.client import Connection, NotConnected, TimedOut
 from ha.ipc.limits import CONNECT_TIMEOUT_MS
 from ha.machine import Message

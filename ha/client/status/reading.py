@@ -15,7 +15,8 @@ from ha import __version__
 from ha.apphbd.msg import Clients, GetClients
 from ha.ccm.msg import GetMembership, GetRing, MembershipEvent, RingStatus, View
 from ha.cib.language.node_names import node_key
-from ha.client.check import current_findings, shared_result
+from ha.client.check import shared_result
+from ha.client.check.examination import current_findings
 from ha.client.errors import ClientError, SourceError
 from ha.client.exit_codes import Exit
 from ha.client.fence_state import history
@@ -24,7 +25,8 @@ from ha.client.forecast.settings import live_settings
 from ha.client.problems import Problem
 from ha.client.source import alert_deliveries, shared_records
 from ha.client.source.access import sees_whole_cib
-from ha.client.source.cib import chosen_file, read_cib
+from ha.client.source.cib import read_cib
+from ha.client.source.cib_choice import chosen_file
 from ha.client.source.cluster_layer import is_corosync, node_settings, peer_addresses
 from ha.client.source.member_reports import MemberReport, member_reports
 from ha.client.source.optional import ANSWER_TIMEOUT_MS, cib_errors, fencing_status, try_ask

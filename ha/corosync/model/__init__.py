@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Values and formats of the cluster layer on corosync."""
+"""Values, formats and quorum rules of the cluster layer on corosync."""

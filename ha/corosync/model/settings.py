@@ -7,6 +7,8 @@ from typing import Literal
 
 from msgspec import Struct
 
+from ha.ccm.msg import LayerSettings
+
 
 class Node(Struct, frozen=True):
     """An entry of corosync's node list."""
@@ -51,3 +53,15 @@ class Settings(Struct, frozen=True):
 
     def votes(self) -> dict[str, int]:
         return {node.name: node.votes for node in self.nodes}
+
+
+def layer_settings(settings: Settings) -> LayerSettings:
+    return LayerSettings(
+        layer="corosync",
+        cluster=settings.cluster,
+        node_ids={node.name: node.node_id for node in settings.nodes},
+        deadtime_ms=settings.deadtime_ms,
+        has_tie_breaker=settings.device is not None,
+        tie_breaker_wait_ms=settings.device_wait_ms,
+        has_two_node_rule=settings.two_node,
+    )

@@ -4,9 +4,8 @@
 controller  the Machine: it passes each event to the parts concerned, and holds the DC's state while there is one
 member/     what every node does
 dc/         what only the DC does; created on winning the election, and dropped on losing the role
-takeover/   recovery without fencing, as functions of values
 
-Imports point one way: controller > dc > member > takeover.
+Imports point one way: controller > dc > member. The rules of recovery without fencing are in ha.crm.model.recovery.
 """
 
 from __future__ import annotations

@@ -1,8 +1,2 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The I/O adapter of lrmd: finds agents on disk and runs them under runners, and controls systemd units."""
-
-from __future__ import annotations
-
-from ha.lrm.io.agents import AgentAdapter
-
-__all__ = ["AgentAdapter"]

@@ -33,7 +33,7 @@ from ha.client.proposals import commit
 from ha.client.rehearsal.run import rehearse
 from ha.client.secrets import masked_cib
 from ha.client.secrets.declared import declared_secrets
-from ha.client.source.cib import noting_delayed_writes
+from ha.client.source.delayed_writes import noting_delayed_writes
 from ha.client.source.idle import Stalled
 from ha.config.form.reading import Form
 from ha.masking import MASK, mask, mask_output

@@ -38,13 +38,12 @@ from ha.rmd.io.log import with_priority
 from ha.rmd.io.notify import owner_of
 from ha.rmd.io.respawn import respawn_stanzas
 from ha.rmd.model import CRMD, recovery, worker_function
+from ha.rmd.model.control import CLIENT_CONFIGURATION, SOCKET
 from ha.rmd.model.notify import NotifySettings, notify_settings, refuse_for_worker
 from ha.root import Root, shipped
 from ha.saved_text import INI_COMMENT
 
 CONFIGURATION = "supervisord.conf"
-CLIENT_CONFIGURATION = "supervisorctl.conf"
-SOCKET = "supervisor"
 LOG = "rmd.log"
 CONNECTD_STANZA = "130-connectd.conf"
 

@@ -11,7 +11,7 @@ from typing import Any
 from msgspec import Struct
 from supervisor.xmlrpc import Faults
 
-from ha.rmd.io.options import SOCKET
+from ha.rmd.model.control import SOCKET
 from ha.root import Root
 
 TIMEOUT_S = 30

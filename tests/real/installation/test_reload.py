@@ -11,7 +11,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from ha.rmd.io.options import CLIENT_CONFIGURATION
+from ha.rmd.model.control import CLIENT_CONFIGURATION
 from tests.real.installation.test_upgrade import SERVICE, Installation, home, leader, make_newer, make_unusable, members
 from tests.real.support import cluster
 from tests.real.support.cluster import TestCluster

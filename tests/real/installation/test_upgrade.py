@@ -17,7 +17,7 @@ import pytest
 
 from ha.client.source.log_lines import own_logs
 from ha.ipc.links import WORKERS
-from ha.rmd.io.options import CLIENT_CONFIGURATION
+from ha.rmd.model.control import CLIENT_CONFIGURATION
 from tests.real.support import cluster
 from tests.real.support.cluster import TestCluster
 from tests.real.support.waiting import wait_for

@@ -9,7 +9,7 @@ import signal
 import pytest
 
 from ha.ipc.client import Connection
-from ha.rmd.io.options import CLIENT_CONFIGURATION
+from ha.rmd.model.control import CLIENT_CONFIGURATION
 from ha.rmd.msg import StopWorker
 from tests.real.support import cluster
 from tests.real.support.rmd_node import Node

@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from ha.admin.adoption import node_check, outages
 from ha.admin.kit.cib_text import parsed, view
-from ha.client.check import cib_findings
+from ha.client.check.examination import cib_findings
 from ha.root import Root
 from tests.unit.adoption.fake_cluster import CIB, MEMBERSHIP, with_options
 

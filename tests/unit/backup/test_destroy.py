@@ -9,7 +9,7 @@ import pytest
 
 from ha.admin.backup import archive
 from ha.client.errors import ClientError
-from ha.haresources.core.record import RECORD, Record
+from ha.haresources.model.record import RECORD, Record
 from tests.unit.backup.machines import NAMES, WEB, Machines, cib
 
 MAINTENANCE = (

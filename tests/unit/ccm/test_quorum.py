@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ha.ccm.core.quorum import Facts, Majority, TwoNode, choose, votes_of
+from ha.ccm.model.quorum import Facts, Majority, TwoNode, choose, votes_of
 
 NOTHING = Facts(complete=False, last_man=False, others_ended=False)
 

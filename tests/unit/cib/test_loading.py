@@ -10,10 +10,10 @@ from lxml import etree
 from msgspec.structs import replace
 
 from ha.ccm.msg import ViewId
-from ha.cib.core.loading import BATCH_SIZE, Rebuilt, rebuild
-from ha.cib.core.replica import Replica
 from ha.cib.model.document import Document, Snapshot, attributes_of
 from ha.cib.model.edit import Transaction
+from ha.cib.model.loading import BATCH_SIZE, Rebuilt, rebuild
+from ha.cib.model.replica import Replica
 from ha.cib.model.store import Change, LoadedCib, encode_record
 from ha.cib.msg import Ballot, Entry
 

@@ -10,7 +10,8 @@ from ha.cib.model.document import Document
 from ha.ipc import restrictions
 from ha.ipc.credentials import Peer
 from ha.ipc.restrictions import Readers
-from ha.logd.daemon import read_settings, targets
+from ha.logd.daemon import targets
+from ha.logd.io.settings import read_settings
 from ha.root import Root
 from tests.unit.cib.test_acl import cib
 

@@ -12,7 +12,7 @@ from ha.cli.compat.crm_resource.agents import STANDARDS
 from ha.cli.ha.agent import agent
 from ha.cli.ha.config import config
 from ha.cli.ha.option import option
-from ha.client.check import current_findings, examine
+from ha.client.check.examination import current_findings, examine
 from ha.client.fence_state import arming
 from ha.client.source.cib import open_cib
 from ha.config.agent_files import AgentFiles

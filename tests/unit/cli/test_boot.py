@@ -5,7 +5,8 @@ import os
 
 import pytest
 
-from ha.client.check.boot import SWITCH_MARK, read_boot
+from ha.client.check.boot import read_boot
+from ha.client.source.command_names import SWITCH_MARK
 from tests.unit.fake_node import named_root
 
 UNITS = "/etc/systemd/system"

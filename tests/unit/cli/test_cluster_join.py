@@ -19,7 +19,7 @@ from ha.admin import command_names
 from ha.admin.services import Services
 from ha.admin.setup.invitation import PREFIX, Extras, invitation_with, invite, read_invitation
 from ha.admin.setup.placing import Entry
-from ha.client.check import examine
+from ha.client.check.examination import examine
 from ha.client.exit_codes import Exit
 from ha.client.source.command_names import is_switched
 from ha.root import Root

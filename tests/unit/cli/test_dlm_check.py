@@ -4,6 +4,7 @@
 import pytest
 
 from ha.client import check
+from ha.client.check import examination
 from ha.client.check.dlm import dlm_findings
 from ha.client.check.shared_result import takeover_threats
 from ha.client.check.watched_files import WatchedFiles
@@ -70,7 +71,7 @@ def test_a_node_without_the_resource_is_checked_only_while_the_daemon_runs(short
 
 def test_every_status_has_the_warning_until_the_file_is_corrected(short_path, monkeypatch):
     root, data = node(short_path), with_dlm()
-    monkeypatch.setattr(check, "read_cib", lambda root, client: data)
+    monkeypatch.setattr(examination, "read_cib", lambda root, client: data)
 
     def threats():
         return [each for each in takeover_threats("n1", view_of(data, 0), check.examine(root)) if each.code == "dlm"]

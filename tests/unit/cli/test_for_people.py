@@ -9,7 +9,7 @@ import pytest
 from click.testing import CliRunner
 
 from ha.cli.ha.root_group import main
-from ha.client.check import examine
+from ha.client.check.examination import examine
 from ha.heartbeat.io.config import load_as_member
 from ha.heartbeat.model import HaCfError, hostcache
 from ha.root import Root

@@ -9,8 +9,9 @@ from msgspec.structs import replace
 
 from ha.attrd.model import VALUE_LIMIT
 from ha.attrd.msg import NODE_CHECK, Attribute, Attributes, UpdateAttribute, Updated
-from ha.client.check import background, examine, last_result, node_files, shared_result
+from ha.client.check import background, last_result, node_files, shared_result
 from ha.client.check.boot import Boot
+from ha.client.check.examination import examine
 from ha.client.check.shared_result import LIFETIME_S, MAX_FINDINGS, NodeCheck, takeover_threats
 from ha.client.check.watched_files import WatchedFiles
 from ha.client.problems import error, warning

@@ -18,7 +18,8 @@ from ha.cli.render.screen import Screen
 from ha.cli.render.status import status_lines
 from ha.cli.report.evidence import collect
 from ha.client import configuration
-from ha.client.check import current_findings, last_result
+from ha.client.check import last_result
+from ha.client.check.examination import current_findings
 from ha.client.check.node_files import file_findings
 from ha.client.exit_codes import Exit
 from ha.client.forecast.baseline import settle

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from ha.cli.ha.root_group import main
 from ha.cli.render.fencing import show
-from ha.client.check import examine
+from ha.client.check.examination import examine
 from ha.client.timeline.incidents import incidents_in
 from ha.log_events import NodeDead, PowerStatus
 from ha.runner.model import End

@@ -11,7 +11,7 @@ import pytest
 
 from ha.ccm import proof_file
 from ha.ccm.model.proof import Proof
-from ha.client.check import examine
+from ha.client.check.examination import examine
 from ha.client.source.tie_breaker import tie_breaker_findings
 from ha.rmd.io import directories
 from tests.unit.ccm.test_register import store  # noqa: F401

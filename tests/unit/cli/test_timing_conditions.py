@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from ha.client.check import examine
+from ha.client.check.examination import examine
 from ha.config.timing_conditions import MIN_HANG_MS, Timing, breaches, least_deadtime_ms
 from ha.heartbeat.io.beat_times import MIN_HANG_DEADLINE_MS
 from ha.heartbeat.model.ha_cf import PROFILES

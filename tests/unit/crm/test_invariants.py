@@ -7,9 +7,9 @@ import pytest
 
 from ha.ccm.msg import MembershipEvent
 from ha.crm.core.dc.triggers import Demand
-from ha.crm.core.takeover.commitments import commitments_for
-from ha.crm.core.takeover.verdict import Loss, RecoverNow, RecoverySettings, recovery_verdict
 from ha.crm.model.configuration import Configuration
+from ha.crm.model.recovery.commitments import commitments_for
+from ha.crm.model.recovery.verdict import Loss, RecoverNow, RecoverySettings, recovery_verdict
 from ha.crm.model.status import NodeRecord
 from tests.unit.crm.lone_dc import FENCING, LoneDc
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from ha.ccm.msg import Member, MembershipEvent, View, ViewId
 from ha.crm.core import Controller
-from ha.crm.core.takeover.verdict import Loss
+from ha.crm.model.recovery.verdict import Loss
 from ha.machine import Local, Received
 from tests.unit.crm.test_controller import crmd
 

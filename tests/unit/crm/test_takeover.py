@@ -5,8 +5,9 @@ import pytest
 from msgspec.structs import replace
 
 from ha.cib.language.options import ClusterOptions
-from ha.crm.core.takeover.commitments import commitments_for
-from ha.crm.core.takeover.verdict import (
+from ha.crm.model.configuration import Configuration
+from ha.crm.model.recovery.commitments import commitments_for
+from ha.crm.model.recovery.verdict import (
     Fence,
     HasLeft,
     Loss,
@@ -17,7 +18,6 @@ from ha.crm.core.takeover.verdict import (
     WaitUntil,
     recovery_verdict,
 )
-from ha.crm.model.configuration import Configuration
 from ha.crm.model.status import GRACE, Status
 from ha.lrm.msg import Resource
 from ha.pe.model.commitments import StopCommitment

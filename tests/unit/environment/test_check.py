@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from ha.client.check import examine
 from ha.client.check.environment import IGNORED, environment_findings
+from ha.client.check.examination import examine
 from tests.unit.environment.test_files import node_with
 
 MANUAL = Path(__file__).parents[3] / "docs/reference/environment.md"

@@ -6,7 +6,7 @@ import json
 import pytest
 
 from ha.cib.language.checks import Check, for_operation, of_operation
-from ha.client.check import cib_findings
+from ha.client.check.examination import cib_findings
 from ha.client.check.resource_checks import ResourceChecks
 from ha.client.source.member_reports import MemberReport
 from ha.config.form.fields import Usage

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from ha.client.check import examine
+from ha.client.check.examination import examine
 from ha.haresources.io.config import load_haresources, settings_of
 from ha.haresources.model.execution import FenceDevice, ScriptEnd
 from ha.haresources.model.haresources import HaresourcesError, parse

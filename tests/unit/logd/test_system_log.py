@@ -9,8 +9,9 @@ import pytest
 from msgspec.structs import replace
 
 from ha.log_events import DcElected, NodeDead, OperationFinished, WorkerReady, fields_of
-from ha.logd.daemon import read_settings, targets
+from ha.logd.daemon import targets
 from ha.logd.io.outlets import Syslog
+from ha.logd.io.settings import read_settings
 from ha.logd.model import Settings, Written, read_ha_cf, system_log_line
 from ha.logd.msg import Record
 from ha.lrm.model.classes import Surroundings, call

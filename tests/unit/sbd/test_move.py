@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from ha.admin.adoption.sbd import adoption, hand_back
 from ha.admin.adoption.sbd.facts import SbdFacts, read_sbd_facts
 from ha.admin.adoption.sbd.situation import Situation
-from ha.apphbd.daemon import read_settings
+from ha.apphbd.io.settings import read_settings
 from ha.apphbd.model.driver import Driver
 from ha.ccm.msg import LayerSettings
 from ha.client.check.sbd import sbd_findings

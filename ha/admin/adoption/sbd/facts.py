@@ -8,12 +8,12 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from ha.apphbd.daemon import read_settings
 from ha.apphbd.io import sysfs
+from ha.apphbd.io.settings import read_settings
 from ha.apphbd.model.driver import Driver, Kind
 from ha.ccm.msg import LayerSettings
-from ha.corosync.core.membership.operators import layer_settings
 from ha.corosync.io import active, conf
+from ha.corosync.model.settings import layer_settings
 from ha.root import Root
 from ha.saved_text import ConfigError
 from ha.sbd.header import read_timeouts_s

@@ -31,7 +31,8 @@ from ha.cli.render.xml_result import XmlResult
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
 from ha.client.fence_state import history as fencing_history
-from ha.client.source.cib import chosen_file, read_cib
+from ha.client.source.cib import read_cib
+from ha.client.source.cib_choice import chosen_file
 from ha.client.source.durations import DurationError, parse_duration
 from ha.client.source.pending_operations import without_hidden_operations
 from ha.escaping import printable

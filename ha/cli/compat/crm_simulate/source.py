@@ -17,7 +17,8 @@ from ha.cib.schema import load_lenient
 from ha.cli.compat.crm_simulate.options import PROGRAM
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
-from ha.client.source.cib import chosen_file, open_cib, read_cib
+from ha.client.source.cib import open_cib, read_cib
+from ha.client.source.cib_choice import chosen_file
 from ha.client.source.file import overwrite
 from ha.client.source.xml_input import read_file
 from ha.pe.model.document import lxml_tree

@@ -9,7 +9,6 @@
     absences    how long a round waits for a worker that is missing or silent
     agreement   the rounds in which the members report, accept and install a view
     proposal    the next view, as a function of the reports
-    quorum      the quorum rules
     last_man    withdrawing the right to start alone before another node joins
     wait_for_all  ending corosync's wait for a peer that is known to be down
     views       installing a view, eviction, and the events for this node's workers

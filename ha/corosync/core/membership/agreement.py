@@ -10,7 +10,7 @@ from __future__ import annotations
 from enum import Enum, auto
 
 from ha.ccm.msg import lives
-from ha.corosync.core.membership import proposal, quorum
+from ha.corosync.core.membership import proposal
 from ha.corosync.core.membership.absences import Absences
 from ha.corosync.core.membership.context import Context
 from ha.corosync.core.membership.doubt import Echoes
@@ -18,8 +18,10 @@ from ha.corosync.core.membership.endings import Endings
 from ha.corosync.core.membership.last_man import is_withholding
 from ha.corosync.core.membership.ring import Ring
 from ha.corosync.core.membership.views import Views
-from ha.corosync.core.membership.wire import Accept, Leaving, Proposal, Report, Standing
+from ha.corosync.core.membership.wire import Accept, Leaving, Proposal, Report
+from ha.corosync.model import quorum
 from ha.corosync.model.api import GroupChanged, Process, RingChanged
+from ha.corosync.model.standing import Standing
 from ha.log_events import ViewProposed
 
 BOOTING = "booting"

@@ -37,6 +37,7 @@ from ha.corosync.core.membership.views import Views
 from ha.corosync.core.membership.wait_for_all import CANCEL, WaitForAll
 from ha.corosync.core.session import Missed, Session, SessionEvent
 from ha.corosync.model import api
+from ha.corosync.model.settings import layer_settings
 from ha.heartbeat.core.throttle import Throttle
 from ha.heartbeat.msg import LinkStatus, ModuleStatus, NodeStatus, NothingRuns
 from ha.machine import (
@@ -249,7 +250,7 @@ class Membership:
     def _send_settings(self, workers: tuple[Local, ...] = SETTINGS_READERS) -> None:
         for worker in workers:
             if (settings := self._session.settings) is not None and worker in self.context.subscribers:
-                self.context.send(worker, operators.layer_settings(settings))
+                self.context.send(worker, layer_settings(settings))
 
     def _answer_shutdown(self) -> None:
         allow = self.context.state.is_leaving

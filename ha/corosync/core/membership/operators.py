@@ -12,20 +12,19 @@ from ha.ccm.msg import (
     DeviceVote,
     GoingOn,
     GoOnWithout,
-    LayerSettings,
     NodesChanged,
     RingStatus,
     Voting,
     next_era,
 )
-from ha.corosync.core.membership import quorum
 from ha.corosync.core.membership.agreement import Agreement
 from ha.corosync.core.membership.context import Context
 from ha.corosync.core.membership.ring import Ring
 from ha.corosync.core.membership.views import Views
-from ha.corosync.core.membership.wire import Standing
+from ha.corosync.model import quorum
 from ha.corosync.model.api import Votes
 from ha.corosync.model.settings import Settings
+from ha.corosync.model.standing import Standing
 
 
 def change_nodes(request: ChangeNodes, votes: Mapping[str, int]) -> NodesChanged:
@@ -38,18 +37,6 @@ def change_nodes(request: ChangeNodes, votes: Mapping[str, int]) -> NodesChanged
         f"or run: pcs cluster node {verb} {request.node}"
     )
     return NodesChanged(request_id=request.request_id, refused=refused)
-
-
-def layer_settings(settings: Settings) -> LayerSettings:
-    return LayerSettings(
-        layer="corosync",
-        cluster=settings.cluster,
-        node_ids={node.name: node.node_id for node in settings.nodes},
-        deadtime_ms=settings.deadtime_ms,
-        has_tie_breaker=settings.device is not None,
-        tie_breaker_wait_ms=settings.device_wait_ms,
-        has_two_node_rule=settings.two_node,
-    )
 
 
 def ring_status(ring: Ring, votes: Votes | None, withheld: str) -> RingStatus:

@@ -6,8 +6,8 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 
 from ha.ccm.msg import Member, ViewId, lives
-from ha.corosync.core.membership import quorum
 from ha.corosync.core.membership.wire import Proposal, Report
+from ha.corosync.model import quorum
 from ha.corosync.model.api import Process
 
 

@@ -8,8 +8,9 @@ from collections.abc import Callable
 from ha.ccm.core.next_view import as_seen, describe_change, event_name
 from ha.ccm.msg import EventName, Member, MembershipEvent, View, ViewId, ViewUsed, lives
 from ha.corosync.core.membership.context import Context
-from ha.corosync.core.membership.wire import Proposal, Standing
+from ha.corosync.core.membership.wire import Proposal
 from ha.corosync.model.settings import Settings
+from ha.corosync.model.standing import Standing
 from ha.log_events import Evicted, ViewAgreed, ViewInDoubt
 
 

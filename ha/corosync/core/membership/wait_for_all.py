@@ -7,11 +7,10 @@ runs or has a newer CIB, and both are ruled out here. Ignoring corosync's verdic
 
 from __future__ import annotations
 
-from ha.corosync.core.membership import quorum
 from ha.corosync.core.membership.context import Context
 from ha.corosync.core.membership.ring import Ring
 from ha.corosync.core.membership.views import Views
-from ha.corosync.model import api
+from ha.corosync.model import api, quorum
 from ha.machine import Execute
 
 CANCEL = "cancel-wait-for-all"

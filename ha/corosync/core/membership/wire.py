@@ -6,17 +6,16 @@ Releases run side by side: add messages, and fields with defaults, but never ren
 
 from __future__ import annotations
 
-from typing import Annotated, TypeAlias
+from typing import TypeAlias
 
 import msgspec
 from msgspec import Struct
 
 from ha.ccm.msg import Ended, Member, ViewId
 from ha.corosync.model.api import Process, RingId
+from ha.corosync.model.standing import Standing, Votes
 
 GROUP = "ha-ccm"
-
-Votes: TypeAlias = dict[str, Annotated[int, msgspec.Meta(ge=0)]]
 
 
 class Proposal(Struct, frozen=True):
@@ -31,27 +30,6 @@ class Proposal(Struct, frozen=True):
 
     def names(self) -> tuple[str, ...]:
         return tuple(member.node for member in self.members)
-
-
-class Standing(Struct, frozen=True):
-    """What a node contributes to the decision on quorum."""
-
-    votes: Votes
-    has_verdict: bool
-    """corosync gives the ring quorum."""
-    two_node: bool = False
-    is_current: bool = False
-    """The node has had the cluster's CIB, and has been in views with quorum without a gap since."""
-    complete: bool = False
-    """Of two nodes: both were members together in this incarnation, and this one has had the cluster's CIB since."""
-    last_quorum: tuple[str, ...] = ()
-    """The sorted members of its last view with quorum, unless it has accepted a view with another node since."""
-    down: tuple[str, ...] = ()
-    """The nodes whose latest known incarnation has left or was fenced."""
-    without: tuple[str, ...] = ()
-    """The nodes that an operator has declared to be off."""
-    needs_proof: bool = False
-    """`last_quorum` is this node alone, and dates from before its start."""
 
 
 class Report(Struct, frozen=True, kw_only=True, tag=True):

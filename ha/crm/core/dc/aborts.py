@@ -19,7 +19,7 @@ from ha.crm.core.dc.pending_actions import DETACHABLE, ActionPhase
 from ha.crm.core.dc.shared_parts import SharedParts
 from ha.crm.core.dc.transition import ABORT_TIMER, ABORT_WAIT_MS, TransitionPhase
 from ha.crm.core.member.local_state import LocalState
-from ha.crm.core.takeover.quorum_loss import must_stop_in_time
+from ha.crm.model.recovery.quorum_loss import must_stop_in_time
 from ha.lrm.msg import RunOperation
 
 

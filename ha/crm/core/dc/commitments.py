@@ -1,12 +1,15 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Records stop commitments while the DC has quorum, and enforces them while it has none. See `takeover.commitments`."""
+"""Records stop commitments while the DC has quorum, and enforces them while it has none.
+
+`ha.crm.model.recovery.commitments` has the rule.
+"""
 
 from __future__ import annotations
 
 from ha.ccm.msg import ViewId
 from ha.crm.core.dc.shared_parts import SharedParts
 from ha.crm.core.member.local_state import LocalState
-from ha.crm.core.takeover.commitments import commitments_for
+from ha.crm.model.recovery.commitments import commitments_for
 from ha.crm.model.status import NodeRecord
 from ha.crm.model.two_nodes import lets_survivor_keep
 from ha.pe.model.commitments import in_force

@@ -52,7 +52,7 @@ from ha.crm.core.dc.waits import Waits
 from ha.crm.core.dc.wanted_links import WantedLinks
 from ha.crm.core.member.member import Member
 from ha.crm.core.member.request_router import RC_NO_DC, Call
-from ha.crm.core.takeover.quorum_loss import is_frozen_unfenced, must_stop_in_time
+from ha.crm.model.recovery.quorum_loss import is_frozen_unfenced, must_stop_in_time
 from ha.crm.msg import AddNode, Cleanup, Done, FailResource, JoinConfirm, JoinRequest, OrderDone, RemoveNode
 from ha.pe.msg import Scheduled
 from ha.stonith.msg import Fenced

@@ -23,9 +23,9 @@ from ha.crm.core.dc.routes import Routes
 from ha.crm.core.dc.running_operations import RunningOperations
 from ha.crm.core.dc.shared_parts import SharedParts
 from ha.crm.core.member.local_state import LocalState
-from ha.crm.core.takeover.quorum_loss import must_stop_in_time
 from ha.crm.model.history import is_failure
 from ha.crm.model.operations import operation_for, remote_node_of
+from ha.crm.model.recovery.quorum_loss import must_stop_in_time
 from ha.crm.msg import JoinConfirm, Leave, OrderDone
 from ha.lrm.msg import CancelOperation, ForgetResource, OperationResult, RunOperation
 from ha.te.msg import RequestAction

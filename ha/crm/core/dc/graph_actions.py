@@ -15,7 +15,6 @@ from ha.crm.core.dc.safety_rules import SafetyRules
 from ha.crm.core.dc.shared_parts import SharedParts
 from ha.crm.core.dc.start_guard import StartGuard
 from ha.crm.core.member.local_state import LocalState
-from ha.crm.core.takeover.quorum_loss import must_stop_in_time
 from ha.crm.model.operations import (
     cancellation_for,
     is_for_connection,
@@ -23,6 +22,7 @@ from ha.crm.model.operations import (
     remote_node_of,
     result_without_agent,
 )
+from ha.crm.model.recovery.quorum_loss import must_stop_in_time
 from ha.crm.msg import Leave
 from ha.lrm.msg import ForgetResource
 from ha.te.msg import RequestAction

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Applies the verdicts of `takeover.verdict` to the nodes that the status lists as members and the view does not."""
+"""Applies `ha.crm.model.recovery.verdict` to the nodes that the status lists as members and the view does not."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from ha.crm.core.dc.shared_parts import SharedParts
 from ha.crm.core.member.local_state import LocalState
 from ha.crm.core.member.losses import Losses
 from ha.crm.core.member.watchdog_lease import WatchdogLease
-from ha.crm.core.takeover.verdict import (
+from ha.crm.model.recovery.verdict import (
     Fence,
     HasLeft,
     Loss,

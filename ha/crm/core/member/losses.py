@@ -10,7 +10,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ha.ccm.msg import View
-from ha.crm.core.takeover.verdict import Loss
+from ha.crm.model.recovery.verdict import Loss
 from ha.machine import Instant
 
 

@@ -15,9 +15,9 @@ from collections.abc import Generator
 
 from msgspec import Struct
 
-from ha.cib.core.replica import Mismatch, Replica
 from ha.cib.language.refusal import Refusal
 from ha.cib.model.document import Document, Snapshot
+from ha.cib.model.replica import Mismatch, Replica
 from ha.cib.model.store import Base, LoadedCib, Promise, decode_record, decode_requests
 from ha.cib.msg import Entry, Version
 

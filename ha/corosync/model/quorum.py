@@ -18,8 +18,8 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
-from ha.ccm.core.quorum import Facts, Majority, TwoNode
-from ha.corosync.core.membership.wire import Standing
+from ha.ccm.model.quorum import Facts, Majority, TwoNode
+from ha.corosync.model.standing import Standing
 
 FORCE = "if the missing nodes are off, run: ha membership go-on-without"
 NO_VERDICT = "corosync has no quorum"

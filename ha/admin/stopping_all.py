@@ -1,0 +1,103 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Stops a whole cluster: first its resources, and then the other nodes. All functions raise ClientError."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+
+from ha.admin.kit.peers import on_all
+from ha.admin.kit.progress import wait_while
+from ha.admin.lifecycle import Machines, active_nodes
+from ha.attrd.model import STOPPING
+from ha.cib.language.ids import derive_id
+from ha.cib.language.node_names import node_key
+from ha.cib.language.xml_text import quoteattr
+from ha.client.editing.editor import Editor
+from ha.client.editing.transient import set_transient
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.client.plan.outcome import Progress
+from ha.client.proposals import Goal, Proposal, Proposer, Result, TransientValue, commit, read_cluster
+from ha.client.source.cib import connect
+from ha.client.source.workers import require_running_cluster
+from ha.pe.view import is_there
+from ha.rmd.io.mode import haresources_mode
+from ha.root import Root
+
+REPEAT_S = 2.0
+EXIT_TIMEOUT_S = 15
+"""How long a node's processes may take to end once it has left. A node of release 0.1.0 does not end by itself."""
+
+
+def propose_emptying(root: Root, *, everywhere: bool) -> Proposal:
+    """Return the plan for the resources when this node, or every node, stops."""
+    require_running_cluster("stopping the cluster")
+    proposer = Proposer(root)
+    members = [each.name for each in proposer.editor.cluster.nodes if is_there(each) and not each.is_remote_kind]
+    names = members if everywhere else [root.node_name()]
+    transient = [TransientValue(name, "standby", "on") for name in names]
+    return proposer.propose(*(Goal("stopped", node=name) for name in names), transient=transient)
+
+
+def stop_all_resources(
+    root: Root, *, timeout_s: float, on_progress: Callable[[Progress], None] | None = None
+) -> Result:
+    """Put all members into a standby that lasts until they leave, and wait until their resources have stopped.
+
+    attrd writes one node at a time, and the scheduler would move resources to the nodes that are not written yet. So
+    the values first go into the CIB in one write.
+    """
+    proposal = propose_emptying(root, everywhere=True)
+    cib = connect(root, "ha")
+    try:
+        editor = Editor(cib)
+        ids = {each.name: each.id for each in editor.cluster.nodes}
+        states = "".join(_standby_state(ids[each.node]) for each in proposal.transient)
+        for each in proposal.transient:
+            set_transient(root, each.node, STOPPING, "true")
+        return commit(
+            root, proposal, timeout_s=timeout_s, on_progress=on_progress,
+            before=lambda: editor.write("modify", f"<status>{states}</status>", scope="status"),
+        )  # fmt: skip
+    finally:
+        cib.close()
+
+
+def _standby_state(node_id: str) -> str:
+    set_id = derive_id("status", node_id)
+    pair = f'<nvpair id={quoteattr(derive_id(set_id, "standby"))} name="standby" value="on"/>'
+    values = f"<instance_attributes id={quoteattr(set_id)}>{pair}</instance_attributes>"
+    node = quoteattr(node_id)
+    return f"<node_state id={node}><transient_attributes id={node}>{values}</transient_attributes></node_state>"
+
+
+def stop_others(root: Root, machines: Machines, *, timeout_s: float) -> list[str]:
+    """Stop the other members through the cluster, and return their names. `machines` ends those that stay up."""
+    others = [name for name in active_nodes(root) if name != root.node_name()]
+    if not haresources_mode(root):
+        _shut_down(root, others, timeout_s)
+        wait_while(lambda: set(others) & set(active_nodes(root)), EXIT_TIMEOUT_S)
+    on_all(machines.stop, sorted(set(others) & set(active_nodes(root))))
+    return others
+
+
+def _shut_down(root: Root, names: list[str], timeout_s: float) -> None:
+    """Request the shutdown of members, and wait until they have left.
+
+    A new DC cancels the requests that were made for other nodes, so one that is missing from the CIB is repeated.
+    """
+    unrequested, due_at = names, time.monotonic()
+
+    def still_online() -> str:
+        nonlocal unrequested, due_at
+        if unrequested and time.monotonic() >= due_at:
+            for name in unrequested:
+                set_transient(root, name, "shutdown", str(int(time.time())))
+            due_at = time.monotonic() + REPEAT_S
+        left = [each for each in read_cluster(root).nodes if node_key(each.name) in names and is_there(each)]
+        unrequested = [each.name for each in left if not each.shutdown]
+        return ", ".join(each.name for each in left)
+
+    if late := wait_while(still_online, timeout_s):
+        raise ClientError(Exit.TIMEOUT, f"{late} did not leave within {timeout_s:g} s", "see ha status")
