@@ -19,6 +19,7 @@ from ha.toolsd.model import PRODUCERS
 # Load the commands when rmd imports this module, so that toolsd can restart while an upgrade replaces their files.
 for _command in sorted(SERVED):
     importlib.import_module(entry.locate_command(_command)[0])
+importlib.import_module("ha.cli.ha.status")  # the entry point of `ha` loads no verb
 schema.load()
 
 BEAT = BeatTimes(interval_ms=1_200, warntime_ms=2_400, deadline_ms=3_000)

@@ -3,21 +3,58 @@
 
 from __future__ import annotations
 
+import importlib
+
 import click
 
-from ha.cli.ha.adoption import adopt, hand_back
-from ha.cli.ha.backup import backup, destroy, restore
-from ha.cli.ha.cluster_init import init
+from ha.cli.ha.command_line import add_output_option
 from ha.cli.ha.conventions import Verbs
-from ha.cli.ha.joining import invite_command, join
-from ha.cli.ha.lifecycle import start, stop
-from ha.cli.ha.node_changes import add_node, remove_node, replace_node
-from ha.cli.ha.roll import roll
-from ha.cli.ha.self_test import self_test
 from ha.cli.ha.server import add_verbs_of_0_3_0, serve
 
+VERBS = {
+    "init": ("ha.cli.ha.cluster_init", "init"),
+    "add-node": ("ha.cli.ha.node_changes", "add_node"),
+    "replace-node": ("ha.cli.ha.node_changes", "replace_node"),
+    "remove-node": ("ha.cli.ha.node_changes", "remove_node"),
+    "start": ("ha.cli.ha.lifecycle", "start"),
+    "stop": ("ha.cli.ha.lifecycle", "stop"),
+    "roll": ("ha.cli.ha.roll", "roll"),
+    "backup": ("ha.cli.ha.backup", "backup"),
+    "restore": ("ha.cli.ha.backup", "restore"),
+    "destroy": ("ha.cli.ha.backup", "destroy"),
+    "adopt": ("ha.cli.ha.adoption", "adopt"),
+    "hand-back": ("ha.cli.ha.adoption", "hand_back"),
+    "invite": ("ha.cli.ha.joining", "invite_command"),
+    "join": ("ha.cli.ha.joining", "join"),
+    "self-test": ("ha.cli.ha.self_test", "self_test"),
+}
+"""The module and the function of each visible verb, in the order of the help."""
 
-@click.group(cls=Verbs)
+
+class _ClusterVerbs(Verbs):
+    """Imports a verb when it is called. Together, these verbs load most of the product."""
+
+    def list_commands(self, context: click.Context) -> list[str]:
+        return [*VERBS, *(name for name in self.commands if name not in VERBS)]
+
+    def get_command(self, context: click.Context, name: str) -> click.Command | None:
+        if name in VERBS:
+            self._load(name)
+        elif name not in self.commands:
+            # For a mistyped verb, click suggests only the names of verbs that are loaded.
+            for verb in VERBS:
+                self._load(verb)
+        return self.commands.get(name)
+
+    def _load(self, name: str) -> None:
+        module, function = VERBS[name]
+        command = getattr(importlib.import_module(module), function)
+        assert command.name == name, command
+        add_output_option(command, ("cluster", name))
+        self.add_command(command)
+
+
+@click.group(cls=_ClusterVerbs)
 def cluster() -> None:
     """Create, start, patch and back up a cluster, change its nodes, or adopt one.
 
@@ -33,9 +70,5 @@ def cluster() -> None:
     """
 
 
-for verb in (
-    init, add_node, replace_node, remove_node, start, stop, roll, backup, restore, destroy, adopt, hand_back,
-    invite_command, join, self_test, serve,
-):  # fmt: skip
-    cluster.add_command(verb)
+cluster.add_command(serve)
 add_verbs_of_0_3_0(cluster)

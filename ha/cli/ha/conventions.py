@@ -47,7 +47,8 @@ class Verbs(click.Group):
 
     def format_commands(self, context: click.Context, formatter: click.HelpFormatter) -> None:
         with formatter.section("Commands"):
-            shown = {name: verb for name, verb in self.commands.items() if not verb.hidden}
+            verbs = {name: self.get_command(context, name) for name in self.list_commands(context)}
+            shown = {name: verb for name, verb in verbs.items() if verb is not None and not verb.hidden}
             formatter.write_dl([(name, verb.get_short_help_str(200)) for name, verb in shown.items()])
 
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 import sys
 from collections.abc import Sequence
 
-from ha.cli.ha.status import show
 from ha.cli.render import terminal
 from ha.client.exit_codes import Exit
 from ha.root import Root, RootError
@@ -27,6 +26,8 @@ def status_options(arguments: Sequence[str]) -> dict[str, bool] | None:
 
 def main() -> int | None:
     if (options := status_options(sys.argv[1:])) is not None:
+        from ha.cli.ha.status import show  # it loads the scheduler and the checks, which most verbs do not need
+
         try:
             return show(Root.choose(), **options)
         except RootError as error:

@@ -18,6 +18,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from ha.cli import entry
+from ha.cli.ha.cluster import VERBS
 from ha.cli.ha.root_group import LazyGroup
 from ha.playground import control
 from ha.toolsd.calls import is_served
@@ -27,7 +28,7 @@ PLAIN_CALL = re.compile(r"ha((?: [\w=:/.,@%+-]+)+)(?: +#.*)?")
 """A command line of `ha` in which a shell would only split the words and drop the comment."""
 
 _FORKS = multiprocessing.get_context("forkserver")
-_FORKS.set_forkserver_preload([__name__, *(module for module, _, _ in LazyGroup.COMMANDS.values())])
+_FORKS.set_forkserver_preload([__name__, *(module for module, *_ in (*LazyGroup.COMMANDS.values(), *VERBS.values()))])
 
 
 def run_ha(

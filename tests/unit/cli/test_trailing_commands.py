@@ -63,6 +63,6 @@ def test_another_option_is_passed_on_as_in_release_0_3_0_with_a_warning(option, 
 
 @pytest.mark.parametrize(("words", "dry_run"), [("--dry-run patch", True), ("-- patch --dry-run", False)])
 def test_the_answer_says_whether_it_was_a_dry_run(words, dry_run, monkeypatch):
-    monkeypatch.setattr(main.get_command(None, "cluster").commands["roll"], "callback", lambda **_: None)
+    monkeypatch.setattr(main.get_command(None, "cluster").get_command(None, "roll"), "callback", lambda **_: None)
     result = CliRunner().invoke(main, f"cluster roll --output-as json {words}".split())
     assert json.loads(result.stdout)["dry_run"] is dry_run
