@@ -59,8 +59,11 @@ class Hosts:
 
 def is_running(root: Root) -> bool:
     """Return True if the cluster software runs on this node."""
-    with ClientError.wrapping(OSError, Exit.ERROR, "cannot find the state of this node: "):
-        return bool(pidfile.holder(root.run_dir / "rmd.pid"))
+    path = root.run_dir / "rmd.pid"
+    try:
+        return bool(pidfile.holder(path))
+    except OSError as error:
+        raise ClientError(Exit.ERROR, f"cannot find the state of this node: {path}: {error.strerror}") from error
 
 
 def check(root: Root) -> None:
