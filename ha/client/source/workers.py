@@ -57,11 +57,12 @@ def ask_while_responsive(
         is_probing = False
         while True:
             try:
+                if is_probing:
+                    link.send(probe(link.new_request_id()))
                 answer = link.receive(ASK_TIMEOUT_MS if is_probing else PROBE_INTERVAL_MS)
             except NotConnected as error:
                 if is_probing or not isinstance(error, TimedOut):
                     raise type(error)(f"{error}: {if_unanswered[0]}", if_unanswered[1]) from error
-                link.send(probe(link.new_request_id()))
                 is_probing = True
                 continue
             if getattr(answer, "request_id", None) == request_id:

@@ -14,6 +14,7 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.fencing import requests
 from ha.client.source import workers
+from ha.ipc.client import Connection
 from ha.stonith.msg import Fenced
 from tests.real.support.stonith_node import StonithNode
 from tests.real.support.waiting import wait_for
@@ -63,3 +64,18 @@ def test_the_wait_ends_if_stonithd_dies_or_hangs(
     finally:
         node.kill()
     assert raised.value.code == code
+
+
+def test_the_consequence_is_named_if_stonithd_dies_just_before_a_probe(
+    fencing: Fencing, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    node, result = fencing
+
+    def after_its_death(_link: Connection) -> str:
+        node.kill()
+        return "probe"
+
+    monkeypatch.setattr(Connection, "new_request_id", after_its_death)
+    with pytest.raises(ClientError, match="n3 may still be fenced") as raised:
+        result.result(timeout=30)
+    assert raised.value.code == Exit.NOT_CONNECTED
