@@ -5,6 +5,7 @@ import os
 import re
 import subprocess
 import sys
+import tempfile
 
 import pytest
 
@@ -19,7 +20,9 @@ def run_pytest(*arguments):
     plugins = ("no:cacheprovider", "xdist.plugin", "tests.reports.outcomes", "tests.reports.meter")
     command = [sys.executable, "-m", "pytest", *(f"-p{plugin}" for plugin in plugins), *arguments]
     environment = os.environ | {"PYTEST_ADDOPTS": "", "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}  # .ci/run sets the first
-    return subprocess.run(command, cwd=REPOSITORY, env=environment, capture_output=True, text=True, check=False)
+    with tempfile.TemporaryDirectory() as own_files:  # otherwise it would delete those of earlier runs
+        command.append(f"--basetemp={own_files}")
+        return subprocess.run(command, cwd=REPOSITORY, env=environment, capture_output=True, text=True, check=False)
 
 
 @pytest.mark.parametrize(
