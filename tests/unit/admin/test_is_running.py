@@ -22,6 +22,8 @@ def test_only_a_locked_pid_file_counts(tmp_path):
 def test_a_pid_file_that_cannot_be_opened_is_an_error(tmp_path):
     root = Root(str(tmp_path))
     (root.run_dir / "rmd.pid").mkdir(parents=True)
-    with pytest.raises(ClientError, match=r"cannot find the state of this node: /.*rmd\.pid: Is a directory") as failure:
+    with pytest.raises(
+        ClientError, match=r"cannot find the state of this node: /.*rmd\.pid: Is a directory"
+    ) as failure:
         is_running(root)
     assert failure.value.code == 1
