@@ -30,31 +30,29 @@ worker of the same name.
     every worker ──► logd, apphbd (datagrams)      lrmd ──► rmd stonithd      heartbeat ──► logd
     connectd ──► crmd lrmd cib attrd stonithd      haresources ──► rmd heartbeat      gatewayd ──► cib stonithd
 
-The other packages, and the modules node_config and ssh:
+The other packages, and the modules log_events, node_config and root:
 
     admin       administers the nodes' machines as root: set-up, roll, keys, backup and adoption
     cli         the commands: `ha`, and Pacemaker's and Heartbeat's tools
     client      the Python API that commands and mgmtd call
     config      the YAML form, validation and conversion
-    crypto      FIPS mode, the ciphers and the CIB's checksum
     drill       the job that examines a node for `ha resource drill`
-    environment the files that set variables for agents, such as /etc/default/heartbeat
     ipc         the unix sockets between a node's processes
-    masking     the one rule for what is secret, and the function that masks it
+    lib         the small libraries, such as those for files, /proc, ssh, ciphers and masking
+    log_events  the manual's name for ha.lib.log_events
     node_config a node's members and timings, on either cluster layer
     playground  real nodes on one machine
     postgresql  the agent and the command of the PostgreSQL recipe
     proxy       translates the requests of Pacemaker's libraries, for connectd and gatewayd
-    sbd         the settings and the state of the local sbd daemon
+    root        the paths of a node's files and sockets
     sim         whole clusters under virtual time
     shell       the event loop that runs a worker's core in a process
-    ssh         the call that runs a command as root on another node
 
 Most workers' packages have these five parts, each a file or a folder:
 
     model   typed values and their formats                             pure
     msg     its messages, which any other worker may import            pure
-    core    its decisions: `build(...)` returns a Machine (ha.machine) pure
+    core    its decisions: `build(...)` returns a Machine (ha.lib.machine) pure
     io      adapters for sockets, files and devices; no decisions
     daemon  the process: `main(root) -> int` gives the core and the adapters to ha.shell
 
@@ -68,10 +66,7 @@ and ha.cli.server imports toolsd's daemon.
 
     toolsd > cli > mgmtd > playground > admin | sim > client > drill > config > crm
         > pe | te | lrm | stonith | attrd | remote | gateway | haresources > proxy > cib > corosync, node_config > ccm
-        > heartbeat | logd > shell > rmd > apphbd > runner > ipc > postgresql > whole_file > sbd | ssh > environment
-        > directives > root > recording > machine
-        > escaping | log_events | masking | reachability | saved_text | system_calls | tls_client
-        > crypto | network_interfaces > errors
+        > heartbeat | logd > shell > rmd > apphbd > runner > ipc > postgresql > lib, root
 """
 
 __version__ = "0.5.0"

@@ -12,13 +12,13 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from ha.errors import Error, Mistakes
 from ha.heartbeat.io import config
 from ha.heartbeat.model.ha_cf import HaCf, HaCfError, Times
 from ha.heartbeat.model.ha_cf_parser import parse
+from ha.lib.errors import Error, Mistakes
+from ha.lib.saved_text import ConfigError
 from ha.rmd.io.mode import cluster_layer, node_name_at_start
 from ha.root import Root, layer_in_use
-from ha.saved_text import ConfigError
 
 if TYPE_CHECKING:
     from ha.corosync.model.settings import Settings

@@ -12,8 +12,8 @@ import sys
 from pathlib import Path
 from typing import Literal
 
-from ha.errors import Error
-from ha.saved_text import ConfigError, decoded
+from ha.lib.errors import Error
+from ha.lib.saved_text import ConfigError, decoded
 
 MAX_NODE_NAME_LENGTH = 100  # heartbeat's own limit
 MAX_NODEINFO_BYTES = 64 * 1024

@@ -13,7 +13,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any
 
-from ha.machine import Arm, Disarm, Effect, Event, Finished, Fired, Instant, Keep, Machine, Note, Persist, Started
+from ha.lib.machine import Arm, Disarm, Effect, Event, Finished, Fired, Instant, Keep, Machine, Note, Persist, Started
 
 Action = Callable[[], object]
 

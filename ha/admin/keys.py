@@ -10,15 +10,15 @@ from pathlib import Path
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ha import whole_file
 from ha.admin.setup.keys import HEADER, default_method, new_key
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.source.cluster_layer import CHANGING_KEYS, refuse_on_corosync
-from ha.crypto import fips
-from ha.crypto.ciphers import APPROVED
 from ha.heartbeat.io.config import load_authkeys
 from ha.heartbeat.model.authkeys import MAX_KEYS, AuthKeys, AuthKeysError, Key, Method, render
+from ha.lib import whole_file
+from ha.lib.crypto import fips
+from ha.lib.crypto.ciphers import APPROVED
 from ha.root import Root
 
 

@@ -11,10 +11,10 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-from ha import whole_file
 from ha.admin.kit import systemd
 from ha.admin.kit.programs import execute
 from ha.client.source.command_names import SWITCH_MARK
+from ha.lib import whole_file
 from ha.root import Root
 
 UNIT = "/etc/systemd/system/pacemaker.service"

@@ -30,7 +30,7 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.source.command_names import SBIN
 from ha.config.convert.node_attributes import agent_attributes
-from ha.machine import Persist
+from ha.lib.machine import Persist
 from ha.rmd.io.directories import DirectoryError, cluster_owner, prepare
 from ha.root import Root
 from ha.shell import durable

@@ -19,10 +19,10 @@ from ha.apphbd.io.stderr import to_stderr
 from ha.apphbd.io.watchdog import Watchdog, WatchdogError
 from ha.apphbd.model import PLAYGROUND_MARKER, Settings, driver
 from ha.apphbd.msg import ClientEvent
-from ha.directives import ConfigError
+from ha.lib.directives import ConfigError
+from ha.lib.sbd.settings import refuse_shared_watchdog
 from ha.rmd.msg import PAIR_VARIABLE
 from ha.root import Root
-from ha.sbd.settings import refuse_shared_watchdog
 
 EXIT_CONFIG = 78  # sysexits.h: EX_CONFIG
 EXIT_DEVICE = 71  # EX_OSERR

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from typing import Literal, TypeAlias
 
-import ha.machine
+import ha.lib.machine
 
 BEATS_VARIABLE = "HA_BEATS"
 """The environment variable with the descriptor on which a worker sends Beat and Goodbye, and apphbd receives them.
@@ -24,7 +24,7 @@ It outlasts the restart of a hung crmd, which is killed after 1000 ms and learns
 """
 
 
-class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"apphbd.{name}"):
+class Message(ha.lib.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"apphbd.{name}"):
     """Base of apphbd's messages."""
 
 
@@ -79,7 +79,7 @@ class GetClients(Message, frozen=True, kw_only=True):
     """Requests the list of monitored clients. apphbd answers with Clients."""
 
 
-class ClientLine(ha.machine.Message, frozen=True, kw_only=True, tag="apphbd.ClientLine"):
+class ClientLine(ha.lib.machine.Message, frozen=True, kw_only=True, tag="apphbd.ClientLine"):
     module: str
     pid: int
     interval_ms: int

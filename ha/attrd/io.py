@@ -11,7 +11,7 @@ import socket
 from functools import partial
 
 from ha.attrd.model import Interface, WatchInterfaces
-from ha.network_interfaces import interface_entries
+from ha.lib.network_interfaces import interface_entries
 from ha.shell import Loop
 
 IFF_UP, IFF_RUNNING, IFF_LOWER_UP = 0x1, 0x40, 0x10000

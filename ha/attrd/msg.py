@@ -7,7 +7,7 @@ from typing import Annotated, Literal, TypeAlias
 
 import msgspec
 
-import ha.machine
+import ha.lib.machine
 
 DAMPENED_ORIGIN = "attrd-dampened"
 """The origin of a CIB write of dampened values. Other nodes may write the same attribute at that moment."""
@@ -23,7 +23,7 @@ def is_shared_record(node: str, name: str) -> bool:
     return node.startswith("#") or name == NODE_CHECK
 
 
-class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"attrd.{name}"):
+class Message(ha.lib.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"attrd.{name}"):
     """The base class of attrd's messages."""
 
 

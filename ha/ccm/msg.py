@@ -11,14 +11,14 @@ from typing import Annotated, Literal
 
 import msgspec
 
-import ha.machine
-from ha.errors import with_remedy
+import ha.lib.machine
+from ha.lib.errors import with_remedy
 
 NODES_LIMIT = 256
 """The most nodes that a message may list. ha.cf allows fewer."""
 
 
-class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"ccm.{name}"):
+class Message(ha.lib.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"ccm.{name}"):
     """Base of ccm's messages."""
 
 
@@ -158,7 +158,7 @@ class GetViewProof(Message, frozen=True, kw_only=True):
     must be repeated if ccm restarts.
     """
 
-    since: ha.machine.Instant
+    since: ha.lib.machine.Instant
 
 
 class ViewProof(Message, frozen=True, kw_only=True):
@@ -169,7 +169,7 @@ class ViewProof(Message, frozen=True, kw_only=True):
 
     view: ViewId
     quorate: bool
-    since: ha.machine.Instant
+    since: ha.lib.machine.Instant
 
 
 class LayerSettings(Message, frozen=True, kw_only=True):
@@ -459,14 +459,14 @@ class AskToVouch(Message, frozen=True, kw_only=True):
     """A member's question whether it still counts as a member of `view`. `at` is the time on the sender's clock."""
 
     view: ViewId
-    at: ha.machine.Instant
+    at: ha.lib.machine.Instant
 
 
 class Vouch(Message, frozen=True, kw_only=True):
     """The answer to AskToVouch, whose fields it repeats."""
 
     view: ViewId
-    at: ha.machine.Instant
+    at: ha.lib.machine.Instant
     is_member: bool
 
 

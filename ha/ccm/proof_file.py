@@ -7,9 +7,9 @@ from pathlib import Path
 
 import msgspec
 
-from ha import whole_file
 from ha.ccm.model.proof import Proof
 from ha.heartbeat.model.tie_breaker import TieBreakerConfig
+from ha.lib import whole_file
 
 _REMEDIES = {
     "lease": "mount a share that has hard links, let hacluster write there, then once: touch {target}/tie-breaker",

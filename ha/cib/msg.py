@@ -7,11 +7,11 @@ from typing import Literal
 
 import msgspec
 
-import ha.machine
+import ha.lib.machine
 from ha.ccm.msg import ViewId
 
 
-class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"cib.{name}"):
+class Message(ha.lib.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"cib.{name}"):
     """The base class of the cib's messages."""
 
 

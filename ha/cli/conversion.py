@@ -12,10 +12,10 @@ from typing import NoReturn
 from ha.cli.render import terminal
 from ha.client.exit_codes import Exit
 from ha.config.convert.model import Remark
-from ha.directives import MAX_CONFIG_BYTES, ConfigError, decoded
-from ha.errors import with_remedy
-from ha.escaping import printable
-from ha.whole_file import read_text
+from ha.lib.directives import MAX_CONFIG_BYTES, ConfigError, decoded
+from ha.lib.errors import with_remedy
+from ha.lib.escaping import printable
+from ha.lib.whole_file import read_text
 
 INCOMPLETE = Exit.ERROR
 STONITH_QUERY_S = 10

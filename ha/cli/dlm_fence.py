@@ -15,9 +15,9 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.fencing import dlm
 from ha.client.source.dlm import PROGRAM
-from ha.escaping import printable
+from ha.lib.escaping import printable
+from ha.lib.saved_text import ConfigError, decoded
 from ha.root import Root, RootError
-from ha.saved_text import ConfigError, decoded
 from ha.stonith.msg import shown_device
 
 MAX_INPUT_BYTES = 65_536

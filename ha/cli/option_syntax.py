@@ -25,7 +25,7 @@ from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
 
 from ha.cli.render.help import Help
-from ha.escaping import printable
+from ha.lib.escaping import printable
 
 _LITERAL = "\0"
 """Precedes each value that argparse gets, so that it takes none for an option. No real argument can contain it."""

@@ -22,8 +22,8 @@ from ha.client.source.member_reports import MemberReport, member_reports
 from ha.config.name_lists import listed
 from ha.crm.msg import MAX_CHECK_TRIAL_MS, ChecksTried, TryChecks
 from ha.ipc.client import Connection, NotConnected
+from ha.lib.masking import MASK
 from ha.lrm.msg import CheckOutcome, CheckTrial
-from ha.masking import MASK
 from ha.root import Root
 
 MIN_TRIAL_MS = 10_000

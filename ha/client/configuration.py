@@ -44,14 +44,14 @@ from ha.config.form.reading import Form, read_form
 from ha.config.validation import Finding, validate
 from ha.config.validation.earlier_releases import as_in_a_file
 from ha.ipc.client import listens
+from ha.lib.masking import MASK
+from ha.lib.saved_text import ConfigError, decoded_with_raw_bytes
+from ha.lib.ssh import REQUIREMENT
+from ha.lib.whole_file import read_text
 from ha.lrm.model.alerts import STORED_WEBHOOK
-from ha.masking import MASK
 from ha.pe.io.collector import paused_collector
 from ha.root import Root
 from ha.runner.secrets import MAGIC, SecretError, check
-from ha.saved_text import ConfigError, decoded_with_raw_bytes
-from ha.ssh import REQUIREMENT
-from ha.whole_file import read_text
 
 MAX_LISTED_ERRORS = 30
 _SAVED_PLAN = re.compile(r'\s*\{\s*"(format|revision|patch|summary|steps|rests)"')

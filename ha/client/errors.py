@@ -6,7 +6,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterator, Sequence
 
-from ha.errors import Error
+from ha.lib.errors import Error
 
 
 class ClientError(Error):

@@ -18,10 +18,10 @@ from ha.client.source.durations import MAX_SECONDS
 from ha.client.source.log_lines import LogFile, LogLine, lines_of, own_logs, read_from, read_log
 from ha.client.source.member_evidence import evidence_of_members
 from ha.client.source.workers import connected
-from ha.directives import ConfigError
 from ha.ipc.client import Connection, NotConnected
+from ha.lib.directives import ConfigError
+from ha.lib.machine import Level, Message
 from ha.logd.msg import GetLevels, Levels, Reopen, SetLevel
-from ha.machine import Level, Message
 from ha.root import Root
 
 MAX_LOGS = 64

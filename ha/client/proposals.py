@@ -38,7 +38,7 @@ from ha.config.form.export import configuration_of
 from ha.config.name_lists import listed
 from ha.config.validation import Finding, validate
 from ha.config.validation.earlier_releases import as_in_a_command
-from ha.errors import Error
+from ha.lib.errors import Error
 from ha.pe import view
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.roles import Role

@@ -19,7 +19,6 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from ha import whole_file
 from ha.cib.language.node_names import is_same_node
 from ha.cib.language.values import integer
 from ha.client import changes, nodes
@@ -31,6 +30,7 @@ from ha.client.proposals import Goal, Proposal, Proposer, proposes, read_cluster
 from ha.client.source.cib import open_cib
 from ha.client.source.nodes import find_node
 from ha.ipc.credentials import CLUSTER_GROUP
+from ha.lib import whole_file
 from ha.pe.core.configuration.operations import parameters
 from ha.pe.model.cluster import Resource
 from ha.remote.io.key import key_path

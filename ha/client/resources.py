@@ -41,7 +41,7 @@ from ha.client.trial.planning import ended_locks, parts_of, primitive_ids
 from ha.config.agents import Catalog
 from ha.config.form.export import configuration_of, resource_data
 from ha.config.without_effect import ONLY_FOR_CLONES
-from ha.masking import STORED
+from ha.lib.masking import STORED
 from ha.pe import view
 from ha.pe.core.placement.required_links import link_on
 from ha.pe.model.cluster import Resource

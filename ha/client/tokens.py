@@ -27,7 +27,7 @@ from ha.client.process.audit import AuditLog
 from ha.client.source.cib import DEFAULT_TIMEOUT_MS, connect
 from ha.client.source.durations import MAX_SECONDS
 from ha.client.source.workers import connected
-from ha.log_events import LogEvent, TokenCreated, TokenRevoked
+from ha.lib.log_events import LogEvent, TokenCreated, TokenRevoked
 from ha.root import Root
 
 MAX_TOKENS = 256

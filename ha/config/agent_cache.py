@@ -12,9 +12,9 @@ from pathlib import Path
 
 import msgspec
 
-from ha import whole_file
 from ha.config.agent_files import AgentFiles
 from ha.config.agent_metadata import Agent, AgentError
+from ha.lib import whole_file
 from ha.root import Root
 
 

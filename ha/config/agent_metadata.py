@@ -12,8 +12,8 @@ from msgspec import Struct
 from ha.cib.language.parse import parse_metadata
 from ha.cib.language.refusal import Refusal
 from ha.cib.language.values import is_true
-from ha.errors import Error
-from ha.masking import declared_secret
+from ha.lib.errors import Error
+from ha.lib.masking import declared_secret
 
 
 class AgentError(Error, ValueError):

@@ -7,7 +7,7 @@ import re
 from typing import NamedTuple
 from urllib.parse import SplitResult, urlsplit
 
-from ha.masking import MASK, RECIPIENT, STORED, mask_value
+from ha.lib.masking import MASK, RECIPIENT, STORED, mask_value
 
 _MAILBOX = r"\w[\w.!#$%&'*+=?^`{}~-]*(?:@[\w-]+(?:\.[\w-]+)*)?"
 """sendmail would take a leading `-` for an option, `|` for a command, and `/` for a file."""

@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from difflib import get_close_matches
 
-from ha.errors import with_remedy
+from ha.lib.errors import with_remedy
 
 MAX_WORD_CHARACTERS = 100
 """Comparing takes quadratic time, and a longer text is not a misspelt name."""

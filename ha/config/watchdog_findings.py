@@ -8,7 +8,7 @@ import os
 from ha.apphbd.io import in_force, sysfs
 from ha.apphbd.io.settings import read_settings
 from ha.apphbd.model.driver import Concern, Kind, concerns
-from ha.directives import ConfigError
+from ha.lib.directives import ConfigError
 from ha.rmd.io.pidfile import holder
 from ha.root import Root
 

@@ -18,9 +18,9 @@ from ha.corosync.io.adapter import Corosync
 from ha.corosync.io.libraries import CorosyncError
 from ha.heartbeat.model.ha_cf import HaCf, HaCfError
 from ha.heartbeat.model.ha_cf_parser import parse
-from ha.machine import Machine
+from ha.lib.machine import Machine
+from ha.lib.saved_text import ConfigError
 from ha.root import Root
-from ha.saved_text import ConfigError
 from ha.shell import PROFILE_BEATS, run_worker
 
 

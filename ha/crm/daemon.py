@@ -9,8 +9,8 @@ from typing import Any
 
 from ha.cib.language.values import integer
 from ha.crm.core import build
-from ha.environment.settings import ACTION_LIMIT, setting, state_at_start
 from ha.heartbeat.model import HaCfError
+from ha.lib.environment.settings import ACTION_LIMIT, setting, state_at_start
 from ha.node_config import load_as_member
 from ha.rmd.msg import PAIR_VARIABLE
 from ha.root import Root

@@ -10,12 +10,12 @@ from typing import Annotated, Literal, TypeAlias
 
 import msgspec
 
-import ha.machine
+import ha.lib.machine
 from ha.ccm.msg import ViewId, Voting
 from ha.cib.msg import Version
-from ha.errors import with_remedy
 from ha.heartbeat.msg import MediumLine, NodeLine
 from ha.ipc.disks import DiskFault
+from ha.lib.errors import with_remedy
 from ha.lrm.msg import (
     AlertOutcome,
     CancelOperation,
@@ -43,7 +43,7 @@ Absence: TypeAlias = Literal["not a member", "down", "silent", "busy"]
 """The node is not in the view; its crmd does not run; it has not answered in time; too many requests are pending."""
 
 
-class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"crm.{name}"):
+class Message(ha.lib.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"crm.{name}"):
     """Base of the crmd's messages."""
 
 
@@ -214,7 +214,7 @@ class WatchTimeline(Message, frozen=True, kw_only=True):
     request_id: str
 
 
-class Phase(ha.machine.Message, frozen=True, kw_only=True, tag="crm.Phase"):
+class Phase(ha.lib.machine.Message, frozen=True, kw_only=True, tag="crm.Phase"):
     """One phase of a recovery."""
 
     at_ms: int

@@ -22,8 +22,8 @@ from ha.drill.programs import Programs
 from ha.drill.sandbox import Isolation
 from ha.drill.units import SystemdError, Unit, read_units
 from ha.heartbeat.model.authkeys import AuthKeysError
+from ha.lib.masking import secrets_in
 from ha.lrm.model.units import unit_name
-from ha.masking import secrets_in
 from ha.root import Root
 from ha.runner import secrets
 from ha.runner.places import agent_environment

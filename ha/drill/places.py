@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from ha.drill.file_systems import FileSystems, Silent, printable
 from ha.drill.model import PROGRAM_NAME, Place, is_below
-from ha.masking import STORED, mask
+from ha.lib.masking import STORED, mask
 
 MAX_PATHS_IN_VALUE = 16
 _PATH = re.compile(r"""(?:^|[\s,;="'])(/[^\s,;"'/][^\s,;"']*)""")

@@ -12,10 +12,10 @@ from msgspec.structs import replace
 
 from ha.drill.model import Outcome, Subject
 from ha.drill.sandbox import SCRATCH, Isolation, SandboxError, call_isolated
+from ha.lib.masking import mask
 from ha.lrm.io.results import agent_result
 from ha.lrm.model import codes
 from ha.lrm.model.classes import CallError, Surroundings, call, clean, guess_error
-from ha.masking import mask
 from ha.root import Root
 from ha.runner import process, secrets
 from ha.runner.check_commands import CommandError, find_command

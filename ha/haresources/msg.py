@@ -5,12 +5,12 @@ from __future__ import annotations
 
 from typing import Literal
 
-import ha.machine
+import ha.lib.machine
 
 What = Literal["all", "local", "foreign"]
 
 
-class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"haresources.{name}"):
+class Message(ha.lib.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"haresources.{name}"):
     """The base class of the haresources worker's messages."""
 
 
@@ -44,7 +44,7 @@ class GetHolding(Message, frozen=True, kw_only=True):
     """Asks which groups each node holds. Answered by Holding."""
 
 
-class GroupLine(ha.machine.Message, frozen=True, kw_only=True, tag="haresources.GroupLine"):
+class GroupLine(ha.lib.machine.Message, frozen=True, kw_only=True, tag="haresources.GroupLine"):
     """One group on this node.
 
     `state` is stopped, starting, running, stopping, failed, or stuck if it cannot be stopped.

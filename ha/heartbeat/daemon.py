@@ -9,7 +9,6 @@ from collections.abc import Mapping
 
 from msgspec.structs import replace
 
-from ha.crypto import ciphers
 from ha.heartbeat.core import build
 from ha.heartbeat.io import cut_keys, host_names, identity
 from ha.heartbeat.io.beat_times import beat_times
@@ -23,6 +22,7 @@ from ha.heartbeat.io.udp import is_own_line
 from ha.heartbeat.model import AuthKeysError, HaCf, HaCfError
 from ha.heartbeat.model.addresses import is_host_name
 from ha.ipc.journal import Journal
+from ha.lib.crypto import ciphers
 from ha.rmd.msg import FRESH_START_VARIABLE, PAIR_VARIABLE
 from ha.root import Root
 from ha.shell import Adapter, run_worker

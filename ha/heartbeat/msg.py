@@ -7,10 +7,10 @@ from typing import Literal
 
 import msgspec
 
-import ha.machine
+import ha.lib.machine
 
 
-class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"heartbeat.{name}"):
+class Message(ha.lib.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"heartbeat.{name}"):
     """Base of heartbeat's messages."""
 
 
@@ -125,7 +125,7 @@ class SilentNode(msgspec.Struct, frozen=True):
     node: str
     last_status: tuple[int, int]
     """The generation and the sequence number of its last status packet."""
-    deadline: ha.machine.Instant
+    deadline: ha.lib.machine.Instant
     """The end of its deadtime."""
 
 
@@ -191,7 +191,7 @@ class GetNodes(Message, frozen=True, kw_only=True):
     """A client's or a worker's request for the state of all nodes and links. The reply is Nodes."""
 
 
-class LongSilence(ha.machine.Message, frozen=True, kw_only=True, tag="heartbeat.LongSilence"):
+class LongSilence(ha.lib.machine.Message, frozen=True, kw_only=True, tag="heartbeat.LongSilence"):
     """A silence of a live peer that came close to the deadtime, and ended `age_ms` ago."""
 
     silent_ms: int
@@ -199,7 +199,7 @@ class LongSilence(ha.machine.Message, frozen=True, kw_only=True, tag="heartbeat.
     deadtime_ms: int
 
 
-class NodeLine(ha.machine.Message, frozen=True, kw_only=True, tag="heartbeat.NodeLine"):
+class NodeLine(ha.lib.machine.Message, frozen=True, kw_only=True, tag="heartbeat.NodeLine"):
     node: str
     kind: Literal["normal", "ping"]
     state: NodeState
@@ -240,7 +240,7 @@ class GetAccusations(Message, frozen=True, kw_only=True):
     node: str = ""
 
 
-class AccusationLine(ha.machine.Message, frozen=True, kw_only=True, tag="heartbeat.AccusationLine"):
+class AccusationLine(ha.lib.machine.Message, frozen=True, kw_only=True, tag="heartbeat.AccusationLine"):
     """One failure report: `accuser` declared `node` dead at `at_ms` (Unix time)."""
 
     at_ms: int

@@ -7,7 +7,7 @@ from ha.ipc import credentials
 from ha.ipc.credentials import Peer
 from ha.ipc.hello import PROTOCOL, Hello
 from ha.ipc.links import ACCEPTS_PROGRAMS, allowed
-from ha.machine import Message
+from ha.lib.machine import Message
 
 MAX_NAME_LENGTH = 64
 

@@ -15,13 +15,13 @@ import time
 from collections import deque
 from collections.abc import Callable
 
-from ha.errors import Error
 from ha.ipc import codec
 from ha.ipc.frames import FrameError, FrameReader, frame
 from ha.ipc.hello import PROTOCOL, Hello, Refused, Welcome
 from ha.ipc.limits import CLIENT_READ_BYTES, CONNECT_TIMEOUT_MS, MAX_FRAME_BYTES
 from ha.ipc.other_cluster import other_cluster_refusal
-from ha.machine import Message
+from ha.lib.errors import Error
+from ha.lib.machine import Message
 from ha.root import Root
 
 READ_ONLY_VARIABLE = "HA_ONLY_ASKS"

@@ -6,7 +6,7 @@ from __future__ import annotations
 from ha.ccm.msg import Multicast
 from ha.heartbeat.msg import Transmit
 from ha.ipc import codec
-from ha.machine import Everyone, Local, Members, Message, Remote
+from ha.lib.machine import Everyone, Local, Members, Message, Remote
 
 CARRIERS = frozenset({Local("heartbeat"), Local("ccm")})
 """The workers from which a Deliver message is accepted."""

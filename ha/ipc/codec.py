@@ -19,9 +19,9 @@ from ha.crm import msg as crm_msg
 from ha.haresources import msg as haresources_msg
 from ha.heartbeat import msg as heartbeat_msg
 from ha.ipc import hello
+from ha.lib.machine import Message
 from ha.logd import msg as logd_msg
 from ha.lrm import msg as lrm_msg
-from ha.machine import Message
 from ha.pe import msg as pe_msg
 from ha.remote import msg as remote_msg
 from ha.rmd import msg as rmd_msg

@@ -13,8 +13,8 @@ from pathlib import Path
 
 import msgspec
 
-from ha import whole_file
 from ha.ipc.disks import DiskFault
+from ha.lib import whole_file
 from ha.root import Root
 
 UNSAVED_PREFIX = "unsaved-"

@@ -5,8 +5,8 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from ha.log_events import DiskFailed, DiskRecovered
-from ha.machine import Note
+from ha.lib.log_events import DiskFailed, DiskRecovered
+from ha.lib.machine import Note
 
 WRITE_TIMEOUT_MS = 5_000
 """A write that takes longer counts as failed until it completes, because a dying disk can block it for minutes."""

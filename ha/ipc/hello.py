@@ -5,11 +5,11 @@ from __future__ import annotations
 
 from typing import Literal
 
-import ha.machine
+import ha.lib.machine
 from ha.ipc.frames import PROTOCOL as PROTOCOL
 
 
-class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"ipc.{name}"):
+class Message(ha.lib.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"ipc.{name}"):
     """The base class of the handshake messages."""
 
 

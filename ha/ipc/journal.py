@@ -14,9 +14,9 @@ import msgspec
 
 from ha.ipc import codec
 from ha.ipc.limits import MAX_DATAGRAM_BYTES
-from ha.log_events import LogEvent, fields_of
+from ha.lib.log_events import LogEvent, fields_of
+from ha.lib.machine import Instant, Level
 from ha.logd.msg import RECORDS_SOCKET, Record
-from ha.machine import Instant, Level
 from ha.root import Root
 
 MAX_HELD_RECORDS = 2_000

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 MAX_LINES = 20
 PERIOD_MS = 10_000

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import os
 
-from ha.errors import Error
+from ha.lib.errors import Error
 
 ADDRESS_VARIABLES = ("CIB_server", "CIB_port")
 

@@ -19,9 +19,9 @@ from msgspec.structs import replace
 from ha.attrd.msg import Attribute, Attributes, UpdateAttribute, is_shared_record
 from ha.crm.msg import AddNode, Cleanup, FailResource, FollowDrill, FollowTrial, GetState, RemoveNode, State, TryChecks
 from ha.ipc.restrictions import Reach
+from ha.lib.machine import Message
 from ha.logd.msg import GetEvidence, GetLevels, Reopen, SetLevel
 from ha.lrm.msg import GetMetadata, ListAgents
-from ha.machine import Message
 from ha.stonith.msg import DrillCheck, FencingStatus
 
 _HIDDEN = "ACLs hide the details"

@@ -15,7 +15,7 @@ from typing import Protocol
 from ha.ipc import codec
 from ha.ipc.frames import FrameError, FrameReader, frame
 from ha.ipc.limits import BATCH_BYTES, CONGESTED_BYTES, MAX_FRAME_BYTES, MAX_HELLO_BYTES, READ_BYTES
-from ha.machine import Message
+from ha.lib.machine import Message
 
 _inbox = memoryview(bytearray(READ_BYTES))
 """The receive buffer that all streams of a process share, so only one thread may read streams.

@@ -6,8 +6,8 @@ from __future__ import annotations
 import os
 import sys
 
-from ha.directives import ConfigError
 from ha.ipc import restrictions
+from ha.lib.directives import ConfigError
 from ha.logd.core import build
 from ha.logd.io.collector import Collector
 from ha.logd.io.outlets import File, Outlets, Syslog

@@ -15,11 +15,11 @@ from typing import Any, Literal, TypeAlias
 import msgspec
 from msgspec.structs import replace
 
-from ha.directives import ConfigError, absolute_path, directives
-from ha.escaping import printable
-from ha.log_events import DcElected, OperationFinished, event_of
+from ha.lib.directives import ConfigError, absolute_path, directives
+from ha.lib.escaping import printable
+from ha.lib.log_events import DcElected, OperationFinished, event_of
+from ha.lib.machine import Level
 from ha.logd.msg import SEVERITY, Record
-from ha.machine import Level
 
 MAX_LINE_CHARACTERS = 8_192
 """A longer text is truncated, and its full length is appended."""

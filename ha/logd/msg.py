@@ -5,8 +5,8 @@ from __future__ import annotations
 
 from typing import Any
 
-import ha.machine
-from ha.machine import Level
+import ha.lib.machine
+from ha.lib.machine import Level
 
 RECORDS_SOCKET = "logd-records"
 """The name of the datagram socket for Record messages. Clients connect to the stream socket `logd` instead."""
@@ -15,7 +15,7 @@ SEVERITY: dict[Level, int] = {"debug": 7, "info": 6, "notice": 5, "warning": 4, 
 """syslog's number for each level (RFC 5424)."""
 
 
-class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"logd.{name}"):
+class Message(ha.lib.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"logd.{name}"):
     """Base of logd's messages."""
 
 
@@ -34,7 +34,7 @@ class Record(Message, frozen=True, kw_only=True):
     dropped: int = 0
     """How many lines before this one were lost because the socket was full."""
     event: dict[str, Any] | None = None
-    """From `ha.log_events.fields_of`. logd stores it unchecked, because the worker may be of a later release."""
+    """From `ha.lib.log_events.fields_of`. logd stores it unchecked, because the worker may be of a later release."""
     is_in_journal: bool = False
     """The sender has written this line to systemd's journal itself."""
 

@@ -7,11 +7,11 @@ from typing import Literal
 
 import msgspec
 
-import ha.machine
+import ha.lib.machine
 from ha.ccm.msg import ViewId
 
 
-class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"lrm.{name}"):
+class Message(ha.lib.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"lrm.{name}"):
     """The base class of lrmd's messages."""
 
 
@@ -181,7 +181,7 @@ class ExcuseTimeouts(Message, frozen=True, kw_only=True):
     It replaces the previous message. The crmd repeats it with a later time while its peer is lost and not fenced.
     """
 
-    until: ha.machine.Instant
+    until: ha.lib.machine.Instant
 
 
 class GetHistory(Message, frozen=True, kw_only=True):

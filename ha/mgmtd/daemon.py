@@ -18,8 +18,8 @@ from msgspec.structs import replace
 
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.directives import ConfigError
-from ha.escaping import printable_lines
+from ha.lib.directives import ConfigError
+from ha.lib.escaping import printable_lines
 from ha.mgmtd.app import create_app
 from ha.mgmtd.follower import Follower
 from ha.mgmtd.node import Node

@@ -29,7 +29,7 @@ from ha.client.status.model import Status
 from ha.client.status.reading import read_status
 from ha.client.timeline import document as timeline_document
 from ha.client.timeline.reading import read_timeline
-from ha.masking import is_counter, mask, mask_value, occurring, secrets_in
+from ha.lib.masking import is_counter, mask, mask_value, occurring, secrets_in
 from ha.mgmtd.views.dependencies import dependencies
 from ha.mgmtd.views.log_search import Filter, search_logs
 from ha.mgmtd.views.node_details import node_details

@@ -16,10 +16,10 @@ from pathlib import Path
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ha import whole_file
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.directives import ConfigError, directives
+from ha.lib import whole_file
+from ha.lib.directives import ConfigError, directives
 from ha.mgmtd.security.certificate_files import certificate_files, require_tls_beyond_loopback
 from ha.mgmtd.settings import Address, Settings, parse_address, read_settings, settings_file
 from ha.rmd.io import mgmtd

@@ -12,7 +12,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ha.config.spelling import did_you_mean, nearest
-from ha.directives import MAX_CONFIG_BYTES, ConfigError, Directive, absolute_path, boolean, decoded, directives
+from ha.lib.directives import MAX_CONFIG_BYTES, ConfigError, Directive, absolute_path, boolean, decoded, directives
 from ha.root import Root
 
 MAX_PORT = 65535

@@ -3,10 +3,10 @@
 
 from __future__ import annotations
 
-import ha.machine
+import ha.lib.machine
 
 
-class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"pe.{name}"):
+class Message(ha.lib.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"pe.{name}"):
     """The base class of the pengine's messages."""
 
 

@@ -15,9 +15,9 @@ from msgspec.structs import asdict
 from ha.admin.setup.keys import new_keys
 from ha.apphbd.model import PLAYGROUND_MARKER
 from ha.cib.language.node_names import node_key
-from ha.errors import Error
 from ha.heartbeat.model.authkeys import render
 from ha.heartbeat.model.ha_cf import Profile as Profile
+from ha.lib.errors import Error
 from ha.rmd.io.directories import DirectoryError, check_root_name
 from ha.root import MAX_ROOT_LENGTH, Root, RootError
 

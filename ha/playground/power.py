@@ -13,7 +13,7 @@ import sys
 import uuid
 from pathlib import Path
 
-from ha import system_calls
+from ha.lib import system_calls
 from ha.playground.layout import Layout
 from ha.rmd.io.leftovers import shared_memory_files
 from ha.root import Root

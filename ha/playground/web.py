@@ -5,10 +5,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from ha import whole_file
 from ha.client import tokens
 from ha.client.errors import ClientError
 from ha.client.tokens import Role
+from ha.lib import whole_file
 from ha.playground import control, faults
 from ha.playground.layout import Layout, PlaygroundError
 from ha.playground.web_server import announcement_file, log_file

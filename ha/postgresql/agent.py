@@ -10,7 +10,7 @@ import time
 from collections.abc import Mapping
 from pathlib import Path
 
-from ha.errors import Error
+from ha.lib.errors import Error
 from ha.postgresql.cluster import Cluster, Score
 from ha.postgresql.primary import Primary, UnsafePrimary
 from ha.postgresql.replica import Replica

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import NamedTuple
 from xml.etree import ElementTree
 
-from ha.errors import Error
+from ha.lib.errors import Error
 
 
 class Score(IntEnum):

@@ -12,8 +12,9 @@ from pathlib import Path
 from typing import NamedTuple
 from xml.etree import ElementTree
 
-from ha import whole_file
-from ha.errors import Error
+from ha.lib import whole_file
+from ha.lib.errors import Error
+from ha.lib.ssh import Login
 from ha.postgresql.cluster import Cluster, run_tool
 from ha.postgresql.positions import primary_of
 from ha.postgresql.replica import IS_CAUGHT_UP, new_copy_marker, rewind_marker, timestamp
@@ -21,7 +22,6 @@ from ha.postgresql.server import CONFIGURATIONS, ROLE, Server, node_names, wait_
 from ha.postgresql.settings import INCLUDE
 from ha.postgresql.timelines import Timelines
 from ha.root import Root
-from ha.ssh import Login
 
 SETTINGS = """# Written by ha-postgresql. To change a value, set it in another file of this folder.
 listen_addresses = '*'

@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Set
 from typing import NamedTuple
 
-from ha.errors import Error
+from ha.lib.errors import Error
 
 SIGNATURE = "# promotion "
 """Begins the comment of each promotion by the agent."""

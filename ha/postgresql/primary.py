@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Set
 from typing import NoReturn
 
-from ha.errors import Error
+from ha.lib.errors import Error
 from ha.postgresql.cluster import Cluster
 from ha.postgresql.positions import Position, most_advanced
 from ha.postgresql.replica import Replica

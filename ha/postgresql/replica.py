@@ -10,8 +10,8 @@ import time
 from collections.abc import Set
 from pathlib import Path
 
-from ha import whole_file
-from ha.errors import Error
+from ha.lib import whole_file
+from ha.lib.errors import Error
 from ha.postgresql.cluster import Cluster, Score
 from ha.postgresql.positions import Position, copy_record, has_advanced, most_advanced, primary_of
 from ha.postgresql.server import RECEIVER, Server, State, wait_until

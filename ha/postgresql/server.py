@@ -17,8 +17,8 @@ from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-from ha import whole_file
-from ha.errors import Error
+from ha.lib import whole_file
+from ha.lib.errors import Error
 from ha.postgresql.positions import Position, parse_history, parse_lsn
 from ha.postgresql.settings import SAFE_VALUES, Setting, Settings, forced_options
 

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import NamedTuple
 
-from ha.errors import Error
+from ha.lib.errors import Error
 
 SOURCE, CONFIRMERS = "primary_conninfo", "synchronous_standby_names"
 TRUE = ("on", "true", "yes", "1")

@@ -13,7 +13,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import NamedTuple
 
-from ha.errors import Error
+from ha.lib.errors import Error
 from ha.postgresql.cluster import Cluster
 from ha.postgresql.positions import SIGNATURE, Position, is_approved, parse_history, strays, timeline_name
 from ha.postgresql.server import APPROVED_TIMELINE, Server

@@ -9,11 +9,11 @@ from __future__ import annotations
 
 import msgspec
 
-import ha.machine
+import ha.lib.machine
 from ha.lrm.msg import OperationResult, RunOperation
 
 
-class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"remote.{name}"):
+class Message(ha.lib.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"remote.{name}"):
     """The base class of connectd's messages."""
 
 

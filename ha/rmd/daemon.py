@@ -17,12 +17,13 @@ from pathlib import Path
 from setproctitle import setproctitle
 
 import ha
-from ha import system_calls, whole_file
 from ha.apphbd.io import stop_notice
 from ha.apphbd.io.settings import read_settings as read_apphbd_settings
-from ha.directives import ConfigError
-from ha.environment.settings import pass_to_workers
 from ha.ipc.other_cluster import forget_other_cluster
+from ha.lib import system_calls, whole_file
+from ha.lib.directives import ConfigError
+from ha.lib.environment.settings import pass_to_workers
+from ha.lib.sbd.settings import refuse_shared_watchdog
 from ha.rmd.core.handover import Handover
 from ha.rmd.core.readiness import START_TIMEOUT_MS
 from ha.rmd.io import corosync_unit, handover, image, pidfile
@@ -42,7 +43,6 @@ from ha.rmd.io.systemd import Systemd
 from ha.rmd.model import Settings
 from ha.rmd.msg import PAIR_VARIABLE
 from ha.root import NAME_IN_USE, Root, RootError
-from ha.sbd.settings import refuse_shared_watchdog
 
 EXIT_FAILED = 1
 EXIT_NOT_RUNNING = 7

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from typing import Literal
 
-import ha.machine
+import ha.lib.machine
 
 PAIR_VARIABLE = "HA_PAIR"
 """The environment variable that identifies one start of the node. Takeovers and reloads of rmd keep its value."""
@@ -13,7 +13,7 @@ FRESH_START_VARIABLE = "HA_FRESH_START"
 """The variable that is "yes" for heartbeat while the node starts, unlike after a crash, a takeover or a reload."""
 
 
-class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"rmd.{name}"):
+class Message(ha.lib.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"rmd.{name}"):
     """Base of rmd's messages."""
 
 
@@ -33,7 +33,7 @@ class GetWorkers(Message, frozen=True, kw_only=True):
     """Requests the state of all workers. rmd answers with Workers."""
 
 
-class WorkerLine(ha.machine.Message, frozen=True, kw_only=True, tag="rmd.WorkerLine"):
+class WorkerLine(ha.lib.machine.Message, frozen=True, kw_only=True, tag="rmd.WorkerLine"):
     worker: str
     pid: int
     state: str
@@ -43,7 +43,7 @@ class WorkerLine(ha.machine.Message, frozen=True, kw_only=True, tag="rmd.WorkerL
     """rmd starts the worker when it is needed, so it is healthy without running."""
 
 
-class Progress(ha.machine.Message, frozen=True, kw_only=True, tag="rmd.Progress"):
+class Progress(ha.lib.machine.Message, frozen=True, kw_only=True, tag="rmd.Progress"):
     """How far rmd has got with its start and with reloads."""
 
     is_ready: bool

@@ -11,7 +11,7 @@ from collections.abc import Collection
 
 from msgspec.structs import replace
 
-from ha.masking import mask_output, secrets_in
+from ha.lib.masking import mask_output, secrets_in
 from ha.runner.model import End, Job
 from ha.runner.spool import Spool, SpoolError
 

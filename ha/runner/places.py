@@ -24,8 +24,8 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from ha.environment.files import read_environment
-from ha.environment.settings import value_of
+from ha.lib.environment.files import read_environment
+from ha.lib.environment.settings import value_of
 from ha.root import Root, layer_in_use, shipped
 
 AGENT_NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.+@-]{0,127}")

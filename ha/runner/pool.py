@@ -19,7 +19,7 @@ from typing import Protocol
 
 from msgspec import Struct
 
-from ha import system_calls
+from ha.lib import system_calls
 from ha.runner.model import End
 from ha.runner.process import DONE, fork_runner, has_ended
 from ha.runner.spool import Spool

@@ -31,7 +31,7 @@ from typing import Any, NoReturn
 import setproctitle
 from msgspec import Struct
 
-from ha import system_calls
+from ha.lib import system_calls
 from ha.runner.gate import GATE, can_pass_gate
 from ha.runner.model import End, Fate, Holder, Job
 from ha.runner.spool import Spool

@@ -10,7 +10,7 @@ import os
 import signal
 from collections.abc import Callable
 
-from ha import system_calls
+from ha.lib import system_calls
 from ha.runner.model import Adopted, AdoptedJob, End, Holder, Job
 from ha.runner.pool import Pool, Watcher
 from ha.runner.process import has_ended, kill_session, start_ticks

@@ -16,8 +16,8 @@ import re
 from collections.abc import Mapping
 from pathlib import Path
 
-from ha import whole_file
-from ha.masking import RECIPIENT, STORED, secrets_in
+from ha.lib import whole_file
+from ha.lib.masking import RECIPIENT, STORED, secrets_in
 from ha.root import Root
 
 MAGIC = STORED

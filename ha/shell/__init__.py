@@ -22,7 +22,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ha.machine import Machine
+from ha.lib.machine import Machine
 from ha.root import Root
 from ha.shell.adapters import Adapter, MediumAdapter
 from ha.shell.beats import PROFILE_BEATS, BeatTimes

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from typing import Protocol, runtime_checkable
 
-from ha.machine import Packet, Wire
+from ha.lib.machine import Packet, Wire
 from ha.shell.loop import Loop
 
 

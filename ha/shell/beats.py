@@ -17,7 +17,7 @@ from ha.apphbd.io.pulse import Pulse
 from ha.apphbd.io.realtime import slow_down
 from ha.apphbd.msg import Beat, Goodbye
 from ha.ipc import codec
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 
 class BeatTimes(Struct, frozen=True):

@@ -7,10 +7,10 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
-from ha import whole_file
 from ha.ipc.disk_files import unsaved_folder
 from ha.ipc.limits import MAX_PERSISTED_BYTES
-from ha.machine import Persist
+from ha.lib import whole_file
+from ha.lib.machine import Persist
 from ha.shell import pair_file
 from ha.shell.loop import Loop
 from ha.shell.pair_file import PairFile

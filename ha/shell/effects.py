@@ -13,7 +13,7 @@ from functools import partial
 
 from ha.apphbd.io.progress import ACTING, DONE, Progress
 from ha.ipc import cluster_layer
-from ha.machine import (
+from ha.lib.machine import (
     Arm,
     Disarm,
     Effect,

@@ -31,7 +31,7 @@ from ha.ipc.links import ACCEPTS_PROGRAMS, DIALS, allowed
 from ha.ipc.listener import Listener
 from ha.ipc.log_limits import Moderation
 from ha.ipc.stream import MessageStream
-from ha.machine import Client, Connected, Instant, Level, Local, Lost, Message, Received, Remote
+from ha.lib.machine import Client, Connected, Instant, Level, Local, Lost, Message, Received, Remote
 from ha.shell.loop import Loop
 
 REDIAL_MS = 10

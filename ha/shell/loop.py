@@ -19,8 +19,8 @@ from functools import partial
 from ha.ipc import disk_files
 from ha.ipc.disks import DiskFault
 from ha.ipc.journal import Journal
-from ha.log_events import DiskFailed, DiskRecovered, LogEvent
-from ha.machine import (
+from ha.lib.log_events import DiskFailed, DiskRecovered, LogEvent
+from ha.lib.machine import (
     Event,
     Finished,
     Instant,

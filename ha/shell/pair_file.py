@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """A file with two slots that are written alternately, so that a durable update takes one write and one sync.
 
-Replacing a whole file (`ha.whole_file`) must sync a new file and its directory. That takes two to three times as long,
+Replacing a file (`ha.lib.whole_file`) must sync a new file and its directory. That takes two to three times as long,
 and needs free space. A pair file allocates space only when it is created or has to grow, so it works on a full disk. A
 power cut can damage only the slot being written; the other slot holds the previous version.
 
@@ -16,8 +16,8 @@ import errno
 import os
 from pathlib import Path
 
-from ha import whole_file
-from ha.crypto import checksum
+from ha.lib import whole_file
+from ha.lib.crypto import checksum
 
 SUFFIX = ".pair"
 HEAD_BYTES = 12

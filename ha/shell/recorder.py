@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Records the events and effects of a core (`ha.recording`), when HA_RECORD names a directory."""
+"""Records the events and effects of a core (`ha.lib.recording`), when HA_RECORD names a directory."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from ha import recording
-from ha.machine import Effect, Event, Instant
+from ha.lib import recording
+from ha.lib.machine import Effect, Event, Instant
 
 MAX_RECORDING_BYTES = 1024 * 1024 * 1024
 """Recording stops at this size. It is meant for a test or an incident, not for permanent use."""

@@ -18,7 +18,7 @@ from typing import Protocol
 
 from ha.ipc.disks import HANGS, WRITE_TIMEOUT_MS, failure_note, recovery_note
 from ha.ipc.log_limits import Trouble
-from ha.machine import Finished, Instant, Keep, Note, Persist
+from ha.lib.machine import Finished, Instant, Keep, Note, Persist
 
 FALLBACK_MS = 100
 """Well below every deadtime, so that a restarted heartbeat sends its first packet in time."""

@@ -6,7 +6,7 @@ from __future__ import annotations
 import heapq
 from collections.abc import Callable
 
-from ha.machine import Fired, Instant
+from ha.lib.machine import Fired, Instant
 
 
 class Timers:

@@ -21,7 +21,7 @@ from typing import Any
 from ha.apphbd.io.beats import inherited_line
 from ha.apphbd.io.pulse import inherited_page
 from ha.ipc.log_limits import Moderation
-from ha.machine import (
+from ha.lib.machine import (
     Client,
     Effect,
     Event,

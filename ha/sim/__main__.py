@@ -20,8 +20,8 @@ from functools import partial
 from pathlib import Path
 from typing import TypeVar
 
+from ha.lib.recording import RecordingError, read
 from ha.pe.io.collector import paused_collector
-from ha.recording import RecordingError, read
 from ha.sim.replay import replay
 from ha.sim.rounds import swarm_for
 from ha.sim.scenario import Scenario, ScenarioError, printed

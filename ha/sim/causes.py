@@ -19,7 +19,7 @@ from itertools import pairwise
 
 from lxml import etree
 
-from ha.reachability import reachable
+from ha.lib.reachability import reachable
 
 Graph = dict[str, set[str]]
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 MAX_DRIFT_PPM = 500
 """The greatest drift that NTP corrects. A worse oscillator counts as broken."""

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from ha.ccm.msg import GetMembership, GoingOn, GoOnWithout, MembershipEvent
 from ha.cib.msg import Answer, Query, Write, Written
 from ha.crm.msg import AddNode, Cleanup, Done, GetState, RemoveNode, State
-from ha.machine import Message
+from ha.lib.machine import Message
 from ha.runner.model import NODE_STARTED_RECORD, STARTED_DEVICES_RECORD
 from ha.sim.adapters import lrm, stonith
 from ha.sim.agents import Misbehaviour

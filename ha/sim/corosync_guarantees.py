@@ -10,7 +10,7 @@ from msgspec import Struct
 
 from ha.ccm.msg import View, ViewId
 from ha.corosync.model.settings import Settings
-from ha.machine import Effect
+from ha.lib.machine import Effect
 from ha.sim.agenda import MS, Agenda
 from ha.sim.guarantees import membership_event
 from ha.sim.process import Process

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from ha.heartbeat.core.run_records import GENERATION_FILE
 from ha.ipc.disks import WRITE_TIMEOUT_MS
-from ha.machine import Effect, Persist
+from ha.lib.machine import Effect, Persist
 from ha.sim.agenda import MS
 from ha.sim.agents import AgentCall
 from ha.sim.computer import Computer

@@ -11,7 +11,7 @@ from random import Random
 
 from msgspec import Struct
 
-from ha.crypto import checksum
+from ha.lib.crypto import checksum
 from ha.sim.agenda import MS, Agenda
 
 QUIET_LEVELS: frozenset[str] = frozenset({"debug", "info"})

@@ -17,7 +17,7 @@ from msgspec import Struct
 from ha.ccm.msg import ChangeNodes
 from ha.cib.msg import Answer, Query, Write
 from ha.crm.msg import AddNode, RemoveNode
-from ha.machine import Local, Message, Received
+from ha.lib.machine import Local, Message, Received
 from ha.sim.agenda import MS, SECOND
 from ha.sim.agents import Misbehaviour
 from ha.sim.cluster import Cluster

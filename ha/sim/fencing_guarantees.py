@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from ha.ccm.msg import View, ViewId
-from ha.machine import Effect, Fence
+from ha.lib.machine import Effect, Fence
 from ha.sim.agenda import SECOND
 from ha.sim.guarantees import membership_event
 from ha.sim.process import Process

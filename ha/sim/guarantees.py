@@ -18,8 +18,8 @@ from ha.cib.msg import Changed, Follow, Lead, Version
 from ha.crm.msg import Batch, JoinRelease
 from ha.heartbeat.msg import Deliver, Transmit
 from ha.ipc import cluster_layer, codec
+from ha.lib.machine import Connected, Effect, Event, Everyone, Execute, Local, Received, Remote, Send, Started
 from ha.lrm.msg import RunOperation
-from ha.machine import Connected, Effect, Event, Everyone, Execute, Local, Received, Remote, Send, Started
 from ha.rmd.msg import LeftCluster
 from ha.sim.agents import AgentCall
 from ha.sim.computer import Computer
@@ -284,7 +284,7 @@ class NoRestarts(Watcher):
 
 
 class OrderedMessages(Watcher):
-    """Checks that messages between nodes arrive in the order sent, and at most once (see `ha.machine`).
+    """Checks that messages between nodes arrive in the order sent, and at most once (see `ha.lib.machine`).
 
     A restart of heartbeat may lose messages, but never reorder them. Messages with equal bodies are indistinguishable,
     so a duplicate is detected only if no equal message was sent later.
@@ -335,7 +335,7 @@ class _Receiver(Struct):
 
 
 class ViewSynchrony(Watcher):
-    """Checks the contract of `ha.machine.Members`.
+    """Checks the contract of `ha.lib.machine.Members`.
 
     Multicasts arrive in their sender's order, and at most once. Modules that receive the same two consecutive views
     receive the same multicasts between them. The check starts again for a module whenever it reconnects to ccm.

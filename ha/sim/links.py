@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import Protocol
 
-from ha.machine import Event, Local, Lost
+from ha.lib.machine import Event, Local, Lost
 from ha.sim.agenda import Agenda
 
 DIAL_US = 1_000

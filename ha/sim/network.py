@@ -18,7 +18,7 @@ from msgspec import Struct
 
 from ha.heartbeat.model.medium import UNICAST
 from ha.heartbeat.msg import PortClosed
-from ha.machine import Message, Packet, Received, Wire
+from ha.lib.machine import Message, Packet, Received, Wire
 from ha.sim.environment import Environment
 from ha.sim.node import Node
 

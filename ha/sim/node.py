@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from typing import Protocol
 
-from ha.machine import Wall
+from ha.lib.machine import Wall
 from ha.sim.computer import Computer
 from ha.sim.environment import Environment
 from ha.sim.host import Host

@@ -26,8 +26,8 @@ from ha.corosync.core.membership.operators import voting
 from ha.crm.core.member.node_reports import DISKS, Answer, report_of
 from ha.crm.msg import GetState, State
 from ha.heartbeat.msg import GetNodes, Nodes
+from ha.lib.machine import Client, Local, Message
 from ha.lrm.msg import Account, GetAccount
-from ha.machine import Client, Local, Message
 from ha.pe.model.cluster import Cluster
 from ha.rmd.msg import GetWorkers, Workers
 from ha.sim import stack

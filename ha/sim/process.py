@@ -19,7 +19,7 @@ from typing import Any, Protocol, TypeVar
 
 from ha.heartbeat.msg import Deliver
 from ha.ipc import cluster_layer, codec, links
-from ha.machine import (
+from ha.lib.machine import (
     Arm,
     Client,
     Connected,

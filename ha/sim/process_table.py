@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from ha.ipc import links
-from ha.machine import Machine, Started, Wall
+from ha.lib.machine import Machine, Started, Wall
 from ha.sim.environment import Environment
 from ha.sim.host import Host
 from ha.sim.links import Connection

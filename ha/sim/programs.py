@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from ha.ipc import codec
-from ha.machine import Client, Lost, Message
+from ha.lib.machine import Client, Lost, Message
 from ha.sim.links import CARRY_US
 from ha.sim.process import Process
 

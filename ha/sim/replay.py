@@ -7,8 +7,8 @@ from collections.abc import Callable, Iterable
 
 from msgspec import Struct
 
-from ha.machine import Effect, Machine
-from ha.recording import Header, Step
+from ha.lib.machine import Effect, Machine
+from ha.lib.recording import Header, Step
 
 
 class Difference(Struct, frozen=True):

@@ -14,7 +14,7 @@ from lxml import etree
 
 from ha.cib.language.options import ClusterOptions
 from ha.cib.msg import Write
-from ha.machine import Effect
+from ha.lib.machine import Effect
 from ha.sim import operators, targeted_faults
 from ha.sim.agenda import MS
 from ha.sim.agents import AgentCall

@@ -25,9 +25,9 @@ from ha.heartbeat import core as heartbeat_core
 from ha.heartbeat.model import AuthKeys, HaCf, parse, parse_authkeys
 from ha.heartbeat.model.api import ApiHangUp, ApiSend
 from ha.ipc.disks import ReadDiskFaults
-from ha.machine import Client, Effect, Event, Instant, Local, Machine, Members, Outbox, Received
+from ha.lib.machine import Client, Effect, Event, Instant, Local, Machine, Members, Outbox, Received
+from ha.lib.recording import Header, RecordingError
 from ha.node_config import on_corosync
-from ha.recording import Header, RecordingError
 from ha.sim.adapters import cib, lrm, pe, register, stonith
 from ha.sim.administrators import LIVE
 from ha.sim.configuration import ConfigurationError

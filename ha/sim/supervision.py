@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from ha.ipc import codec
-from ha.machine import Connected, Effect, Event, Execute, Instant, Local, Received, Reply, Send, Stopping
+from ha.lib.machine import Connected, Effect, Event, Execute, Instant, Local, Received, Reply, Send, Stopping
 from ha.rmd.core import actions
 from ha.rmd.core.departure import Managers
 from ha.rmd.core.lifecycle import Lifecycle, LifecycleEvent, StopRequested, TimePassed, WorkerGivenUp

@@ -21,7 +21,7 @@ from msgspec import Struct
 from ha.attrd.msg import Attributes, QueryAttributes, UpdateAttribute
 from ha.cib.msg import Operation, Write, Written
 from ha.crm.model.status import GRACE, SHUTDOWN
-from ha.machine import Message
+from ha.lib.machine import Message
 from ha.pe.core.engine import schedule
 from ha.sim import targeted_faults
 from ha.sim.adapters.cib import segments

@@ -13,7 +13,7 @@ from functools import partial
 from random import Random
 from typing import Literal
 
-from ha.machine import Effect, Event, Received
+from ha.lib.machine import Effect, Event, Received
 from ha.sim.administrators import LIVE, clean_up, fail_during_migration, restart_node, stop_resource
 from ha.sim.agenda import MS, SECOND
 from ha.sim.agents import AgentCall, Misbehaviour

@@ -10,7 +10,7 @@ from collections.abc import Callable
 
 from ha.apphbd.core.lease import LeaseWatch
 from ha.apphbd.msg import Lease
-from ha.machine import Instant, Note, Outbox
+from ha.lib.machine import Instant, Note, Outbox
 from ha.sim.agenda import MS, SECOND, Ticket
 from ha.sim.environment import Environment
 from ha.sim.host import Host

@@ -4,8 +4,8 @@
 from __future__ import annotations
 
 from ha.ipc.disks import DiskFault
-from ha.log_events import DiskFailed, DiskRecovered, LogEvent
-from ha.machine import Persist
+from ha.lib.log_events import DiskFailed, DiskRecovered, LogEvent
+from ha.lib.machine import Persist
 from ha.root import Root
 from ha.sim.disk import Writer
 from ha.sim.host import Host

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable
 
 from msgspec import Struct
 
-from ha.machine import Machine
+from ha.lib.machine import Machine
 from ha.sim.host import Host
 
 DEFAULT_DEADLINE_MS = 1000

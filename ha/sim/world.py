@@ -12,7 +12,7 @@ from typing import get_args
 
 from msgspec import Struct
 
-from ha.machine import Effect, Event, Execute, Fence, Keep, Note, Persist, Wire
+from ha.lib.machine import Effect, Event, Execute, Fence, Keep, Note, Persist, Wire
 from ha.sim.agenda import MS
 from ha.sim.agents import AgentCall, AgentOutcome, Agents, Misbehaviour
 from ha.sim.computer import Computer

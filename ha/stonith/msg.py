@@ -10,12 +10,12 @@ from typing import Literal
 
 import msgspec
 
-import ha.machine
+import ha.lib.machine
 from ha.ccm.msg import ViewId
 from ha.cib.msg import Version
 
 
-class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"stonith.{name}"):
+class Message(ha.lib.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"stonith.{name}"):
     """The base class of stonithd's messages."""
 
 
@@ -390,7 +390,7 @@ class WantSbdLease(Message, frozen=True, kw_only=True):
 class SbdLease(Message, frozen=True, kw_only=True):
     """Lets gatewayd report this node as healthy to sbd, until `until`. It replaces the lease before."""
 
-    until: ha.machine.Instant
+    until: ha.lib.machine.Instant
     grace_ms: int = 0
     """An answer to sbd must become invalid by itself, at the latest this long after `until`."""
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 
 from typing import Literal
 
-import ha.machine
+import ha.lib.machine
 from ha.ccm.msg import ViewId
 
 
-class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"te.{name}"):
+class Message(ha.lib.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"te.{name}"):
     """The base class of the transition engine's messages."""
 
 

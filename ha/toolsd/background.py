@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from ha import system_calls
 from ha.cib.io.reader import CibReader, SharedMemoryError
 from ha.client.check import watched_files
+from ha.lib import system_calls
 from ha.rmd.io import child, image
 from ha.toolsd import producer_process
 from ha.toolsd.model import Demote, Exit, Failed, Kill, Result, Run, Sample, TakeSample, Upgraded

@@ -18,7 +18,7 @@ from collections.abc import Sequence
 
 from msgspec import Struct
 
-from ha.machine import Effect, Event, Execute, Finished, Fired, Instant, Outbox, Started, Stopping, Wall
+from ha.lib.machine import Effect, Event, Execute, Finished, Fired, Instant, Outbox, Started, Stopping, Wall
 from ha.toolsd.model import (
     Busy,
     Demote,

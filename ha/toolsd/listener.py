@@ -15,8 +15,8 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING
 
-from ha import system_calls
 from ha.ipc.listener import Listener
+from ha.lib import system_calls
 from ha.toolsd import call_process, caller
 from ha.toolsd.request import NUMBER_BYTES, OPENING
 

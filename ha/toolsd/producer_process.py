@@ -15,7 +15,7 @@ from setproctitle import setproctitle
 
 from ha.cli.entry import GARBAGE_THRESHOLD
 from ha.client.source.waits import dc_state
-from ha.errors import Error
+from ha.lib.errors import Error
 from ha.rmd.io import child, image
 from ha.root import Root
 from ha.runner.process import drop_oom_protection

@@ -45,7 +45,7 @@ LIMITS: dict[str, tuple[tuple[str, str, str, str], ...]] = {
         ("admin.backup.archive.MAX_BACKUP_BYTES", "bytes", "a backup of the cluster", REFUSED),
         ("runner.secrets.MAX_SECRET_BYTES", "bytes", "a secret of cibsecret", REFUSED),
         ("remote.io.key.MAX_KEY_BYTES", "bytes", "/etc/pacemaker/authkey", REFUSED),
-        ("environment.files.MAX_FILE_BYTES", "bytes", "an environment file", "skipped"),
+        ("lib.environment.files.MAX_FILE_BYTES", "bytes", "an environment file", "skipped"),
         ("client.rehearsal.run.MAX_LOSSES", "cases", "sets of lost nodes in a rehearsal", REFUSED),
         ("client.source.report_archive.MAX_MEMBERS", "files", "a report that is read", REFUSED),
         ("client.source.report_archive.MAX_UNPACKED_BYTES", "bytes", "a report, unpacked", REFUSED),

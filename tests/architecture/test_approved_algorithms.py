@@ -18,8 +18,8 @@ UNAPPROVED = re.compile(
 )
 ALLOWED = {
     # Checksums in our own stored formats
-    "ha/crypto/checksum.py": {"blake2b"},
-    "ha/crypto/libcrypto.py": {"_blake2b"},
+    "ha/lib/crypto/checksum.py": {"blake2b"},
+    "ha/lib/crypto/libcrypto.py": {"_blake2b"},
     # Checksums in the formats of Pacemaker, dpkg and fence_scsi
     "ha/cib/language/digests.py": {"md5"},
     "ha/client/source/checksums.py": {"md5", "_md5"},
@@ -27,13 +27,13 @@ ALLOWED = {
     "ha/admin/node_copy/packaged_settings.py": {"md5"},
     "ha/client/check/fence_traps.py": {"md5"},
     # Methods of keys, which FIPS mode refuses
-    "ha/crypto/ciphers.py": {"chacha20-poly1305", "chacha20poly1305"},
+    "ha/lib/crypto/ciphers.py": {"chacha20-poly1305", "chacha20poly1305"},
     "ha/heartbeat/model/authkeys.py": {"md5", "sha1", "chacha20-poly1305"},
     "ha/client/check/corosync_conf.py": {"md5"},
 }
 WITH_OWN_OPENSSL = {
     # Not in FIPS mode
-    "ha/crypto/ciphers.py",
+    "ha/lib/crypto/ciphers.py",
     "ha/mgmtd/security/self_signed.py",
     # Only to parse certificates
     "ha/mgmtd/security/certificates.py",

@@ -11,7 +11,7 @@ import pytest
 
 from ha.ccm import msg as ccm_msg
 from ha.heartbeat import msg as heartbeat_msg
-from ha.machine import Message
+from ha.lib.machine import Message
 from tests.architecture.test_source_files import REPOSITORY, statements
 
 ABOVE = ("cib", "attrd", "stonith", "lrm", "crm", "pe", "te")

@@ -14,7 +14,7 @@ import ha
 PACKAGE = Path(ha.__file__).parent
 LANGUAGE = PACKAGE / "cib" / "language"
 OTHER_FORMATS = {
-    "directives.py": "the true words",
+    "lib/directives.py": "the true words",
     "heartbeat/model/time.py": "a table of time units",
     "postgresql/settings.py": "the true words",
 }

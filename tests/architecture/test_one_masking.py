@@ -46,7 +46,7 @@ def test_only_the_masking_package_decides_what_is_secret():
     sources = {
         str(path.relative_to(PACKAGE)): path.read_text()
         for path in PACKAGE.rglob("*.py")
-        if path.parent != PACKAGE / "masking"
+        if path.parent != PACKAGE / "lib/masking"
     }
     found = {
         (name, sign)
@@ -54,4 +54,4 @@ def test_only_the_masking_package_decides_what_is_secret():
         if re.search(r"\*\*\*|masked|redacted|passw|pwd|secret|token|credential", source, re.IGNORECASE)
         for sign in signs_of_masking(source)
     }
-    assert found == FORMATS, "use ha.masking"
+    assert found == FORMATS, "use ha.lib.masking"

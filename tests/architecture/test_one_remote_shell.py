@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Only ha.ssh builds a call of ssh, so HA_SSH and HA_SSH_USER apply to every command."""
+"""Only ha.lib.ssh builds a call of ssh, so HA_SSH and HA_SSH_USER apply to every command."""
 
 from __future__ import annotations
 
@@ -31,4 +31,4 @@ def test_no_other_file_starts_ssh() -> None:
     scripts = (path for top in ("resource.d", "init") for path in (REPOSITORY / top).rglob("*") if path.is_file())
     files = [*(REPOSITORY / "ha").rglob("*.py"), *(path for path in scripts if path.suffix not in (".pyc", ".md"))]
     found = [path for path in files if starts_ssh(path.name, path.read_text(errors="replace"))]
-    assert found == [REPOSITORY / "ha/ssh.py"]
+    assert found == [REPOSITORY / "ha/lib/ssh.py"]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Only ha.system_calls uses the names that some builds of Python lack."""
+"""Only ha.lib.system_calls uses the names that some builds of Python lack."""
 
 from __future__ import annotations
 
@@ -14,4 +14,4 @@ OPTIONAL_NAME = re.compile(r"\b(os|signal|fcntl)\.(pidfd_|P_PIDFD|memfd_create|M
 
 def test_pidfd_and_memfd_go_through_the_fallback():
     users = {str(path.relative_to(PACKAGE)) for path in PACKAGE.rglob("*.py") if OPTIONAL_NAME.search(path.read_text())}
-    assert users == {"system_calls.py"}
+    assert users == {"lib/system_calls.py"}

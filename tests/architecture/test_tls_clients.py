@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Python's defaults for TLS differ between its releases, so clients take their settings from `ha.tls_client`."""
+"""Python's defaults for TLS differ between its releases, so clients take their settings from `ha.lib.tls_client`."""
 
 import re
 

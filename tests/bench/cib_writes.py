@@ -18,7 +18,7 @@ from pathlib import Path
 from ha.cib.msg import Write, Written
 from ha.ipc.client import Connection
 from ha.ipc.links import WORKERS
-from ha.machine import Message
+from ha.lib.machine import Message
 from ha.root import Root
 from tests.real.support.cluster import TestCluster, running
 

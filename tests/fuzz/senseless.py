@@ -13,7 +13,7 @@ from typing import Any
 from msgspec import inspect
 
 from ha.ipc import codec
-from ha.machine import Message
+from ha.lib.machine import Message
 
 PACKAGES = {
     "apphbd": "apphbd", "logd": "logd", "heartbeat": "heartbeat", "ccm": "ccm", "cib": "cib",

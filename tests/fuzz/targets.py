@@ -27,7 +27,6 @@ from ha.client.source.report_archive import ArchiveError, read_archive
 from ha.config.convert import corosync
 from ha.config.convert.model import ConversionError
 from ha.crm.core.member.agent_metadata import read_metadata
-from ha.directives import ConfigError
 from ha.gateway.core import build as build_gateway
 from ha.gateway.model.connections import Caller, Chunk
 from ha.haresources.model.haresources import HaresourcesError
@@ -38,10 +37,11 @@ from ha.heartbeat.model.wire import WireError, decode_unsigned, pack, unpack
 from ha.heartbeat.model.wire.line import MAX_LINE_PACKET_BYTES, Splitter
 from ha.ipc import codec
 from ha.ipc.frames import FrameError, FrameReader
+from ha.lib.directives import ConfigError
+from ha.lib.machine import Finished, Started
 from ha.logd import model as logd
 from ha.lrm.io.results import agent_result
 from ha.lrm.model import metadata, records
-from ha.machine import Finished, Started
 from ha.pe.core.reading import read as read_for_scheduler
 from ha.pe.model.document import CibError
 from ha.rmd.io.gateway import SERVERS

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from ha.log_events import OperationFinished
+from ha.lib.log_events import OperationFinished
 from tests.lab.hosts import now, wait_until
 from tests.lab.machines import images
 from tests.lab.writing_client import WritingClient, writing

@@ -6,7 +6,7 @@ import signal
 import pytest
 
 from ha.cib.language.required_links import CARRIERS
-from ha.log_events import OperationFinished
+from ha.lib.log_events import OperationFinished
 from tests.lab.hosts import wait_until
 from tests.lab.machines import images
 from tests.lab.machines.machine import CLIENT_NET

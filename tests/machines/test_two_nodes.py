@@ -3,7 +3,7 @@
 
 import pytest
 
-from ha.log_events import FencingFailed
+from ha.lib.log_events import FencingFailed
 from tests.lab.hosts import wait_until
 from tests.machines import services
 from tests.machines.cases import LAYERS

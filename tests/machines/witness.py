@@ -9,7 +9,7 @@ from collections.abc import Collection
 from itertools import pairwise
 
 from ha.client.source.log_lines import LogLine, parse
-from ha.log_events import FencingFailed, LogEvent, OperationFinished
+from ha.lib.log_events import FencingFailed, LogEvent, OperationFinished
 from tests.lab.hosts import Event
 from tests.lab.machines.machine import Machine, Machines
 from tests.machines.services import CLONED, GROUP

@@ -10,7 +10,7 @@ import pytest
 from ha.corosync.core.pieces import Chunk, encode_piece
 from ha.corosync.core.transport import frames
 from ha.heartbeat.msg import Backlog
-from ha.machine import Connected, Local
+from ha.lib.machine import Connected, Local
 from tests.unit.corosync.transport_world import World
 
 

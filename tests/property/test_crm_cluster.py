@@ -12,7 +12,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from ha.ccm.msg import ViewId
-from ha.machine import Message
+from ha.lib.machine import Message
 from tests.scenarios.crm.policy import decide
 from tests.scenarios.crm.test_cluster import RESOURCES, active_on, recurring
 from tests.scenarios.crm.world import World

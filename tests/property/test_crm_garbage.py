@@ -12,8 +12,8 @@ from ha.cib.msg import Answer, Leading, Query, Version
 from ha.crm import msg
 from ha.crm.core import Controller, build
 from ha.ipc import codec
+from ha.lib.machine import Client, Connected, Local, Message, Received, Remote, Reply, Send, Started, Wall
 from ha.lrm.msg import CancelOperation, ForgetResource, OperationResult, Resource, RunOperation
-from ha.machine import Client, Connected, Local, Message, Received, Remote, Reply, Send, Started, Wall
 
 words = st.sampled_from(("", "n1", "n2", "n3", "A", "dc", "monitor", "1:1:0:u", "'\"", "x" * 400, "ä\n&<>"))
 numbers = st.sampled_from((-1, 0, 1, 2, 7, 2**40))

@@ -8,7 +8,7 @@ from typing import Any
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from ha.machine import Effect, Send
+from ha.lib.machine import Effect, Send
 from ha.te.msg import AbortTransition, RequestAction, TransitionDone
 from tests.unit.te.test_engine import Bench, graph, pseudo, rsc
 

@@ -13,7 +13,7 @@ from msgspec.msgpack import encode
 from ha.heartbeat.model import parse_authkeys
 from ha.heartbeat.model.stream import Ack, Chunk, Hello, from_fields, to_fields
 from ha.heartbeat.model.wire import Fields, WireError, decode_unsigned, pack, unpack
-from ha.machine import Packet, Received, Wire
+from ha.lib.machine import Packet, Received, Wire
 from tests.unit.heartbeat.test_wire import ACK, CRC, STATUS
 from tests.unit.heartbeat.wire_world import KEYS, World
 

@@ -7,7 +7,7 @@ import pytest
 
 from ha.ccm.msg import GetMembership, MembershipEvent
 from ha.cib.model.store import NEWER, KeepDropped
-from ha.machine import Execute, Send
+from ha.lib.machine import Execute, Send
 from ha.sim.agents import Misbehaviour
 from ha.sim.cluster import Cluster
 from ha.sim.configuration import to_xml

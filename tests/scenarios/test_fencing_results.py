@@ -4,8 +4,8 @@
 import pytest
 from lxml import etree
 
+from ha.lib.machine import Send
 from ha.lrm.msg import RunAlert
-from ha.machine import Send
 from ha.rmd.msg import ResetNode
 from ha.sim.agents import Misbehaviour
 from ha.sim.cluster import Cluster

@@ -6,8 +6,8 @@ from __future__ import annotations
 import pytest
 
 from ha.heartbeat.msg import DetectPowerOff
-from ha.log_events import NodeDead
-from ha.machine import Execute, Fence, Local, Note, Received
+from ha.lib.log_events import NodeDead
+from ha.lib.machine import Execute, Fence, Local, Note, Received
 from ha.sim.cluster import Cluster
 from ha.sim.configuration import to_xml
 from ha.sim.power import StatusFault, SwitchFault

@@ -13,8 +13,8 @@ from random import Random
 
 import pytest
 
-from ha.machine import Execute, Finished, Local, Received, Send, Started
-from ha.sbd.model import Daemon
+from ha.lib.machine import Execute, Finished, Local, Received, Send, Started
+from ha.lib.sbd.model import Daemon
 from ha.sim.power import SwitchFault
 from ha.sim.programs import Program
 from ha.sim.scenario import Scenario, ScenarioError

@@ -6,7 +6,7 @@ from __future__ import annotations
 import pytest
 
 from ha.ccm.msg import GetMembership, MembershipEvent
-from ha.machine import Execute, Fence
+from ha.lib.machine import Execute, Fence
 from ha.sim import worker_faults
 from ha.sim.cluster import Cluster
 from ha.sim.configuration import to_xml

@@ -5,7 +5,7 @@ import pytest
 from msgspec.structs import replace
 
 from ha.attrd.msg import UpdateAttribute, Updated
-from ha.machine import Send
+from ha.lib.machine import Send
 from ha.sim.agents import Misbehaviour
 from ha.sim.cluster import Cluster
 from ha.sim.configuration import to_xml

@@ -17,7 +17,7 @@ from dataclasses import dataclass, field
 from random import Random
 
 from ha.ccm.msg import MembershipEvent
-from ha.machine import Effect, Send
+from ha.lib.machine import Effect, Send
 from ha.sim.cluster import Cluster
 from ha.sim.process import Process
 from ha.sim.stack import make_world

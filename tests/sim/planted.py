@@ -22,10 +22,7 @@ from ha.cib.model.stop_chain import StopOrder
 from ha.cib.model.store import PublishCib
 from ha.cib.msg import Answer, Lead, Write, Written
 from ha.heartbeat.msg import Deliver, NodeState, NodeStatus, NothingRuns, PortClosed
-from ha.lrm.model.execution import RunAgent
-from ha.lrm.model.records import RESOURCE_PREFIX, ResourceRecord, decode
-from ha.lrm.msg import ARRIVES_FROM, ForgetResource, History, OperationResult, Resource
-from ha.machine import (
+from ha.lib.machine import (
     Arm,
     Client,
     Effect,
@@ -42,6 +39,9 @@ from ha.machine import (
     Stopping,
     Wire,
 )
+from ha.lrm.model.execution import RunAgent
+from ha.lrm.model.records import RESOURCE_PREFIX, ResourceRecord, decode
+from ha.lrm.msg import ARRIVES_FROM, ForgetResource, History, OperationResult, Resource
 from ha.pe.model import commitments
 from ha.runner.model import Adopted
 from ha.sim.network import PORT, address_of

@@ -6,7 +6,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ha.ccm.msg import ViewUsed
-from ha.machine import Effect, Event, Finished, Fired, Instant, Machine, Persist, Received
+from ha.lib.machine import Effect, Event, Finished, Fired, Instant, Machine, Persist, Received
 from tests.sim.planted import Plant, Planted
 
 WAITED = "planted-write"

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from ha.ccm.msg import FencingDisabled, MembershipEvent, View
 from ha.cib.language.survivor import ATTRIBUTE, PENDING, PROMOTED
 from ha.cib.msg import Write, Written
-from ha.machine import Client, Local, Received, Reply, Send
+from ha.lib.machine import Client, Local, Received, Reply, Send
 from ha.sim.pairs.guarantees import KEEPS, PROOF, RACE, STOPS, peer_of
 from ha.stonith.msg import BY_HAND, Fenced, FenceNode, OwnFencingMethod
 from tests.sim.planted import CredulousStonith, Plant, Planted

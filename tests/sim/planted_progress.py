@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from ha.cib.msg import Lead
 from ha.heartbeat.core.heartbeat import Heartbeat
-from ha.machine import Effect, Event, Fired, Instant, Received
+from ha.lib.machine import Effect, Event, Fired, Instant, Received
 from ha.sim.progress import GUARANTEE
 from tests.sim.planted import Plant, Planted
 

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from ha.ccm.msg import GetViewProof, MembershipEvent, ViewId, ViewProof
-from ha.machine import Local, Received, Send
+from ha.lib.machine import Local, Received, Send
 from tests.sim.planted import Plant, Planted
 
 

@@ -4,8 +4,8 @@
 from msgspec.structs import replace
 
 from ha.crm.msg import WatchdogWithdrawn, WithdrawWatchdog
+from ha.lib.machine import Received, Send
 from ha.lrm.msg import History
-from ha.machine import Received, Send
 from ha.sim.planned_stops import PLANNED_STOP
 from ha.stonith.msg import FencesItself, WithdrawalStored
 from tests.sim.planted import Plant, Planted

@@ -5,8 +5,8 @@ from __future__ import annotations
 
 import inspect
 
-from ha.machine import Effect, Event
-from ha.recording import Header, Step, frame
+from ha.lib.machine import Effect, Event
+from ha.lib.recording import Header, Step, frame
 from ha.sim.process import Process
 from ha.sim.stack import BUILDERS, keys, settings
 from ha.sim.world import Watcher, World

@@ -21,7 +21,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from ha.ccm.msg import MembershipEvent
-from ha.machine import Effect, Packet, Send
+from ha.lib.machine import Effect, Packet, Send
 from ha.sim.cluster import Cluster
 from ha.sim.process import Process
 from ha.sim.stack import make_world

@@ -5,7 +5,7 @@ from collections import Counter
 
 import pytest
 
-from ha.machine import Members, Remote, Send
+from ha.lib.machine import Members, Remote, Send
 from ha.sim.cluster import Cluster
 from ha.sim.configuration import to_xml
 from ha.sim.guarantees import unbatched

@@ -8,7 +8,7 @@ from collections.abc import Callable
 import pytest
 
 from ha.heartbeat.msg import PortClosed
-from ha.machine import Effect, Event, Packet, Received, Wire
+from ha.lib.machine import Effect, Event, Packet, Received, Wire
 from ha.sim.agenda import MS
 from ha.sim.closed_ports import end_stack
 from ha.sim.cluster import Cluster

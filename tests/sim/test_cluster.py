@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
+from ha.lib.machine import Effect, Event, Received
+from ha.lib.recording import Header, RecordingError, read
 from ha.lrm.msg import RunOperation
-from ha.machine import Effect, Event, Received
-from ha.recording import Header, RecordingError, read
 from ha.sim.cluster import Cluster
 from ha.sim.configuration import to_xml
 from ha.sim.plan import plan

@@ -13,7 +13,7 @@ from random import Random
 
 import pytest
 
-from ha.machine import Effect, Everyone, Remote, Send
+from ha.lib.machine import Effect, Everyone, Remote, Send
 from ha.sim.agenda import MS
 from ha.sim.cluster import Cluster
 from ha.sim.disk import Disk

@@ -8,7 +8,7 @@ import pytest
 from ha.ccm.model import state as ccm_state
 from ha.ccm.msg import GetMembership, MembershipEvent
 from ha.cib.model.store import NEWER, KeepDropped
-from ha.machine import Execute
+from ha.lib.machine import Execute
 from ha.sim.cluster import Cluster
 from ha.sim.configuration import to_xml
 from ha.sim.disk import Snapshot

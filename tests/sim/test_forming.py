@@ -6,7 +6,7 @@ from collections import Counter
 import pytest
 
 from ha.heartbeat.model.wire import unpack
-from ha.machine import Packet, Received, Remote
+from ha.lib.machine import Packet, Received, Remote
 from ha.sim.cluster import Cluster
 from ha.sim.host import Slowness
 from ha.sim.stack import keys, make_world

@@ -4,9 +4,9 @@
 import pytest
 
 from ha.crm.core.dc.monitor_audit import INTERVAL_MS, MAX_INTERVAL_MS
+from ha.lib.machine import Local, Received, Send
 from ha.lrm.model.records import RESOURCE_PREFIX
 from ha.lrm.msg import Account, CancelOperation
-from ha.machine import Local, Received, Send
 from ha.sim.adapters.lrm import spool
 from ha.sim.agents import Misbehaviour
 from ha.sim.configuration import to_xml

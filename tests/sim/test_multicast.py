@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from ha.attrd.msg import ClearNode
 from ha.ccm.core import multicast, multicast_queue, review
 from ha.ccm.msg import WINDOW, Casts, MembershipEvent, Reach
-from ha.machine import Effect, Event, Received, Remote
+from ha.lib.machine import Effect, Event, Received, Remote
 from ha.sim.cluster import Cluster
 from ha.sim.process import Process
 from ha.sim.programs import Program

@@ -8,8 +8,8 @@ import ha
 from ha.cib.msg import Write
 from ha.client.source.member_reports import reports_from
 from ha.crm.msg import GetState, Relay, State
+from ha.lib.machine import Arm, Received
 from ha.lrm.msg import GetAccount
-from ha.machine import Arm, Received
 from ha.sim.agents import Misbehaviour
 from ha.sim.cluster import Cluster
 from ha.sim.configuration import to_xml

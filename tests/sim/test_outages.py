@@ -10,7 +10,7 @@ import pytest
 
 from ha.client.source.log_lines import LogLine
 from ha.client.timeline.incidents import incidents_in
-from ha.machine import Note
+from ha.lib.machine import Note
 from ha.sim.clock import EPOCH_MS
 from ha.sim.scenario import Scenario
 from ha.sim.stack import make_world

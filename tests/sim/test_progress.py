@@ -8,7 +8,7 @@ import pytest
 from ha.cib.core import followers
 from ha.cib.model.patience import patience_ms
 from ha.cib.msg import Fetch
-from ha.machine import Event, Machine, Received, Remote
+from ha.lib.machine import Event, Machine, Received, Remote
 from ha.sim.agents import Misbehaviour
 from ha.sim.cluster import Cluster
 from ha.sim.configuration import to_xml

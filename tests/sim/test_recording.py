@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from ha.ccm.msg import Member, MembershipEvent, View, ViewId
 from ha.cib.msg import CibCopy, ReadCib, Version
-from ha.machine import (
+from ha.lib.machine import (
     Arm,
     Client,
     Connected,
@@ -35,7 +35,7 @@ from ha.machine import (
     Stopping,
     Wall,
 )
-from ha.recording import Header, RecordingError, Step, frame, read
+from ha.lib.recording import Header, RecordingError, Step, frame, read
 from ha.sim.replay import replay
 from tests.sim.toys import Pulse
 
@@ -89,7 +89,7 @@ def test_foreign_types_are_refused_in_writing_and_reading() -> None:
     body = msgspec.msgpack.encode(["object", "subprocess:Popen", "true"])
     with pytest.raises(RecordingError, match="not a type of the package ha"):
         list(read(len(body).to_bytes(4) + body))
-    body = msgspec.msgpack.encode(["object", "ha.recording:frame", 1])
+    body = msgspec.msgpack.encode(["object", "ha.lib.recording:frame", 1])
     with pytest.raises(RecordingError, match="not a type"):
         list(read(len(body).to_bytes(4) + body))
 

@@ -8,7 +8,7 @@ from functools import partial
 import pytest
 from msgspec.structs import replace
 
-from ha.machine import Fence, Received
+from ha.lib.machine import Fence, Received
 from ha.remote.msg import HoldConnections
 from ha.sim.plan import REMOTE_SEEDS
 from ha.sim.remote.swarm import RemoteSwarm

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from ha.ccm.msg import MembershipEvent
 from ha.corosync.model.api import Attached, QuorumChanged
-from ha.machine import Finished, Send
+from ha.lib.machine import Finished, Send
 from ha.sim.__main__ import parser, run_seed
 from ha.sim.plan import GIVING_UP_SEEDS, LONG_PARTITION_SEEDS, PAIR_SEEDS, plan
 from ha.sim.scenario import Scenario, ScenarioError

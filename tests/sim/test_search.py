@@ -11,7 +11,7 @@ from functools import partial
 
 import pytest
 
-from ha.machine import Machine
+from ha.lib.machine import Machine
 from ha.sim.forking import ForkError, in_fork
 from ha.sim.search import forks
 from ha.sim.search.failover import CASES

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from ha.corosync.model import api
-from ha.machine import Execute, Finished, Started
+from ha.lib.machine import Execute, Finished, Started
 from ha.sim.cluster import Cluster
 from ha.sim.rings import service
 from ha.sim.stack import MEDIA, corosync_settings

@@ -8,8 +8,8 @@ from msgspec.structs import replace
 
 from ha.attrd.msg import UpdateAttribute, Updated
 from ha.client.status.verdict import concluded, judge
+from ha.lib.machine import Send
 from ha.lrm.msg import Account
-from ha.machine import Send
 from ha.sim.__main__ import run_seed
 from ha.sim.agents import Misbehaviour
 from ha.sim.cluster import Cluster

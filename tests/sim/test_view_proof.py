@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from ha.ccm.msg import AskToVouch, GetViewProof, MembershipEvent, Reach, ViewProof
 from ha.ipc import codec
-from ha.machine import Local, Received
+from ha.lib.machine import Local, Received
 from ha.sim.cluster import Cluster
 from ha.sim.stack import make_world
 from ha.sim.world import Watcher

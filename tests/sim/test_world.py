@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from ha.machine import Arm, Connected, Disarm, Execute, Fired, Lost, Note, Persist, Started
+from ha.lib.machine import Arm, Connected, Disarm, Execute, Fired, Lost, Note, Persist, Started
 from ha.sim.agents import AgentCall, AgentOutcome, Misbehaviour
 from ha.sim.world import World
 from tests.sim.toys import Script, pulse, pulse_stack, script_stack, started

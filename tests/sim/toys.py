@@ -10,7 +10,7 @@ import msgspec
 
 from ha.attrd.msg import UpdateAttribute
 from ha.heartbeat.msg import Deliver, Transmit
-from ha.machine import (
+from ha.lib.machine import (
     Arm,
     Effect,
     Event,

@@ -5,9 +5,9 @@ from __future__ import annotations
 
 import pytest
 
-from ha.directives import directives
-from ha.saved_text import INI_COMMENT, ConfigError, decoded
-from ha.whole_file import read_text
+from ha.lib.directives import directives
+from ha.lib.saved_text import INI_COMMENT, ConfigError, decoded
+from ha.lib.whole_file import read_text
 
 TEXT = "node alpha # für alle\nnode beta\n"
 

@@ -9,11 +9,11 @@ from ha.cib.language.parse import parse as parse_xml
 from ha.cib.language.refusal import Refusal
 from ha.client.errors import ClientError, SourceError, caused_by
 from ha.config.form.mistakes import FormError, Mistake, Place
-from ha.errors import Error
 from ha.heartbeat.model.ha_cf import HaCfError
 from ha.heartbeat.model.ha_cf_parser import parse
+from ha.lib.errors import Error
+from ha.lib.saved_text import ConfigError
 from ha.mgmtd.forms.model import FieldError
-from ha.saved_text import ConfigError
 
 
 def wrapped(cause):

@@ -3,7 +3,7 @@
 
 import pytest
 
-from ha.escaping import printable, printable_lines
+from ha.lib.escaping import printable, printable_lines
 
 
 @pytest.mark.parametrize(

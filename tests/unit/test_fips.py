@@ -22,11 +22,11 @@ from ha.cli.ha.root_group import main
 from ha.client.check.examination import current_findings
 from ha.client.check.fips_mode import fips_findings
 from ha.client.exit_codes import Exit
-from ha.crypto import blake2b, checksum, fips, libcrypto
 from ha.heartbeat.io.config import load_authkeys, load_usable_keys
 from ha.heartbeat.model.authkeys import AuthKeys, AuthKeysError, Key
 from ha.heartbeat.model.wire import sealed
 from ha.heartbeat.model.wire.fields import BadSignature, Fields
+from ha.lib.crypto import blake2b, checksum, fips, libcrypto
 from ha.mgmtd.security.certificates import create_certificate
 from ha.mgmtd.settings import Settings
 from ha.root import Root

@@ -3,7 +3,7 @@
 
 import pytest
 
-from ha.reachability import reachable
+from ha.lib.reachability import reachable
 
 GRAPH = {"a": ["b", "c"], "b": ["d"], "c": ["d"], "d": ["b"], "e": ["a"]}
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from ha import whole_file
+from ha.lib import whole_file
 
 
 @pytest.mark.parametrize("durable", [True, False])

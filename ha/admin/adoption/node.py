@@ -15,7 +15,7 @@ from pathlib import Path
 import msgspec
 from msgspec.structs import replace
 
-from ha import __version__, whole_file
+from ha import __version__
 from ha.admin import command_names, lifecycle
 from ha.admin.adoption import leftovers, maintenance, model, node_check
 from ha.admin.adoption.carried import epochs_of
@@ -34,8 +34,9 @@ from ha.client import remote_nodes
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.process.clock import Clock
-from ha.environment.files import read_environment
-from ha.environment.settings import START_STATE, value_of
+from ha.lib import whole_file
+from ha.lib.environment.files import read_environment
+from ha.lib.environment.settings import START_STATE, value_of
 from ha.pe.model.cluster import Resource
 from ha.rmd.io.pacemaker import running_pacemaker
 from ha.root import Root

@@ -30,9 +30,11 @@ from ha.config.validation.finding import Kind
 from ha.corosync.io import conf
 from ha.corosync.model import votequorum
 from ha.crm.model.takeover import detection_skew_ms
-from ha.environment.files import read_environment
-from ha.environment.settings import value_of
 from ha.heartbeat.model.ha_cf import HaCfError
+from ha.lib.environment.files import read_environment
+from ha.lib.environment.settings import value_of
+from ha.lib.saved_text import ConfigError
+from ha.lib.whole_file import config_text
 from ha.pe.core.configuration.operations import parameters
 from ha.pe.model.cluster import Cluster, Resource
 from ha.pe.view import primitives
@@ -40,8 +42,6 @@ from ha.remote.model.channel import DEFAULT_PORT
 from ha.rmd.io.configuration import read_settings as read_rmd_settings
 from ha.rmd.io.mode import cluster_layer
 from ha.root import Root
-from ha.saved_text import ConfigError
-from ha.whole_file import config_text
 
 CERTIFICATES = ("PCMK_ca_file", "PCMK_cert_file", "PCMK_key_file")
 _OWN_CODES = {"gnutls", "remote-key", "timing", "environment", "tie-breaker", "worker", "no-fence-device", "check"}

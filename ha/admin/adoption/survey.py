@@ -18,8 +18,8 @@ from ha.admin.kit.shell import REACH_TIMEOUT_S
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.problems import problem
-from ha.masking import mask
-from ha.ssh import REQUIREMENT
+from ha.lib.masking import mask
+from ha.lib.ssh import REQUIREMENT
 
 
 class Survey(Struct, frozen=True, kw_only=True):

@@ -15,14 +15,15 @@ from typing import Annotated
 import msgspec
 from msgspec import Meta, Struct
 
-from ha import __version__, whole_file
+from ha import __version__
 from ha.admin.node_copy import NodeCopy
 from ha.admin.setup.placing import NewFile, PlacingError, place
 from ha.ccm.msg import NodeList
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.lib import whole_file
+from ha.lib.saved_text import decoded_with_raw_bytes
 from ha.rmd.io.mode import ClusterLayer
-from ha.saved_text import decoded_with_raw_bytes
 
 MAGIC = "ha-cluster-backup"
 FORMAT = 1

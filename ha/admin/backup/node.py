@@ -15,7 +15,7 @@ import msgspec
 from lxml import etree
 from msgspec.structs import replace
 
-from ha import node_config, whole_file
+from ha import node_config
 from ha.admin import node_copy
 from ha.admin.backup import addresses, occupancy, probing, removing, requests, stored_state
 from ha.admin.backup.archive import Shared
@@ -32,11 +32,12 @@ from ha.client.exit_codes import Exit
 from ha.client.source import restore_maintenance
 from ha.heartbeat.io.udp import is_own_address
 from ha.heartbeat.model.ha_cf import HaCfError
+from ha.lib import whole_file
+from ha.lib.saved_text import ConfigError
 from ha.rmd.io.directories import DirectoryError, prepare
 from ha.rmd.io.leftovers import discard_leftovers
 from ha.rmd.io.mode import cluster_layer, haresources_mode
 from ha.root import Root
-from ha.saved_text import ConfigError
 
 
 class Node(Server):

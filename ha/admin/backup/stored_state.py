@@ -24,7 +24,7 @@ from ha.client.exit_codes import Exit
 from ha.client.source import restore_maintenance
 from ha.client.source.cib import read_cib
 from ha.ipc.client import listens
-from ha.machine import Persist
+from ha.lib.machine import Persist
 from ha.rmd.io.mode import cluster_layer
 from ha.root import Root
 from ha.shell import durable

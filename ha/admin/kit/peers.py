@@ -16,7 +16,7 @@ from ha.admin.kit.shell import REACH_TIMEOUT_S, Shell, last_line
 from ha.client.errors import ClientError, caused_by
 from ha.client.exit_codes import Exit
 from ha.client.process.remote_shell import TIMEOUT_S
-from ha.ssh import REQUIREMENT
+from ha.lib.ssh import REQUIREMENT
 
 T = TypeVar("T")
 

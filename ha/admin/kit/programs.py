@@ -10,7 +10,7 @@ from pathlib import Path
 
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.masking import mask
+from ha.lib.masking import mask
 
 TIMEOUT_S = 120
 

@@ -14,9 +14,10 @@ from typing import Any, TypeVar
 
 import msgspec
 
-from ha import __version__, whole_file
+from ha import __version__
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.lib import whole_file
 from ha.root import Root
 
 T = TypeVar("T")

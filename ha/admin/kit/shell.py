@@ -16,8 +16,8 @@ from ha import node_config
 from ha.apphbd.model import PLAYGROUND_MARKER
 from ha.client.process.remote_shell import TIMEOUT_S, cannot_run, output_of, playground_node, remote_command_line
 from ha.heartbeat.model.ha_cf import HaCfError
+from ha.lib.ssh import Login
 from ha.root import Root
-from ha.ssh import Login
 
 REACH_TIMEOUT_S = 30
 POLL_S = 0.1

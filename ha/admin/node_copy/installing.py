@@ -24,10 +24,10 @@ from ha.admin.services import Services
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.heartbeat.io import cut_keys
+from ha.lib.whole_file import sync_folder, write_all
 from ha.rmd.io.directories import DirectoryError, prepare
 from ha.rmd.io.mode import ClusterLayer
 from ha.root import Root
-from ha.whole_file import sync_folder, write_all
 
 _LAST = (COROSYNC_CONF, HA_CF)
 

@@ -17,11 +17,11 @@ from ha.admin.setup.own import address_towards
 from ha.admin.setup.plan import PlanError
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.environment.files import SBD_FILES
 from ha.heartbeat.io import cut_keys
 from ha.heartbeat.io.udp import is_own_address
 from ha.heartbeat.model.authkeys import parse_file, render
-from ha.saved_text import decoded_with_raw_bytes
+from ha.lib.environment.files import SBD_FILES
+from ha.lib.saved_text import decoded_with_raw_bytes
 
 _LEFTOVER = re.compile(
     r".*(~|\.(old|old\.\d+|bak|orig|save|\d+\.new|ha-new|before-ha|(dpkg|ucf)-\w+|rpm(new|save|orig)))"

@@ -12,12 +12,12 @@ from pathlib import PurePosixPath
 
 from ha.admin.node_copy.places import COROSYNC_CONF, ENVIRONMENT_FILES, HA_CF, MGMTD_CF, WEB_FOLDER
 from ha.corosync.io.conf import Conf
-from ha.directives import directives
-from ha.environment import syntax
-from ha.environment.settings import KEY_LOCATION, value_of
 from ha.heartbeat.model.ha_cf import HaCfError
 from ha.heartbeat.model.ha_cf_parser import parse
-from ha.saved_text import ConfigError, decoded, decoded_with_raw_bytes
+from ha.lib.directives import directives
+from ha.lib.environment import syntax
+from ha.lib.environment.settings import KEY_LOCATION, value_of
+from ha.lib.saved_text import ConfigError, decoded, decoded_with_raw_bytes
 
 DEFAULT_WEB_FILES = (f"{WEB_FOLDER}/certificate.pem", f"{WEB_FOLDER}/key.pem")
 

@@ -10,9 +10,9 @@ from pathlib import Path
 from msgspec import Struct
 
 from ha.admin.kit.programs import execute
-from ha.environment.files import OWN_FILES, PACEMAKER_FILES, SBD_FILES
 from ha.heartbeat.io import cut_keys
 from ha.heartbeat.model.hostcache import DELHOSTCACHE, HOSTCACHE
+from ha.lib.environment.files import OWN_FILES, PACEMAKER_FILES, SBD_FILES
 from ha.rmd.io.mode import ClusterLayer
 from ha.root import Root
 from ha.runner.secrets import secrets_dir

@@ -7,7 +7,6 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from ha import whole_file
 from ha.admin import node_copy
 from ha.admin.backup import probing, stored_state
 from ha.admin.backup.occupancy import NEWCOMER_RECORD, occupying_files
@@ -24,15 +23,16 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.corosync.io import conf
 from ha.corosync.model.votequorum import conflicts
-from ha.environment.settings import standby_marker
 from ha.heartbeat.io.udp import is_own_address
 from ha.heartbeat.model.ha_cf import HaCfError
 from ha.heartbeat.model.ha_cf_parser import parse
+from ha.lib import whole_file
+from ha.lib.environment.settings import standby_marker
+from ha.lib.saved_text import ConfigError, decoded_with_raw_bytes
 from ha.rmd.io.directories import DirectoryError, prepare
 from ha.rmd.io.leftovers import discard_leftovers
 from ha.rmd.io.mode import cluster_layer
 from ha.root import Root
-from ha.saved_text import ConfigError, decoded_with_raw_bytes
 
 
 class Node(Server):

@@ -19,8 +19,8 @@ from ha.corosync.model.keys import node_prefixes
 from ha.heartbeat.io import host_names
 from ha.heartbeat.io.udp import is_own_address
 from ha.heartbeat.model.ha_cf_parser import parse
+from ha.lib.saved_text import decoded_with_raw_bytes
 from ha.root import Root
-from ha.saved_text import decoded_with_raw_bytes
 
 
 def settings_of(root: Root, changing: str) -> Settings:

@@ -25,8 +25,8 @@ from ha.admin.nodes.situation import Situation
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.heartbeat.model.ha_cf import HaCfError
+from ha.lib.saved_text import ConfigError
 from ha.root import Root
-from ha.saved_text import ConfigError
 
 
 class Spreading:

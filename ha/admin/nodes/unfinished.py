@@ -11,8 +11,8 @@ from typing import Literal, TypeAlias
 
 from msgspec import Struct
 
-from ha import whole_file
 from ha.admin.kit.server import load_record, store_record
+from ha.lib import whole_file
 from ha.root import Root
 
 Verb: TypeAlias = Literal["init", "add-node", "replace-node", "remove-node"]

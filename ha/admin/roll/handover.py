@@ -24,7 +24,7 @@ from ha.admin.roll.steps import Event
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.process.remote_shell import playground_node, remote_command_line
-from ha.errors import with_remedy
+from ha.lib.errors import with_remedy
 
 COMMAND = "ha cluster roll"
 MAX_STEPS = 12

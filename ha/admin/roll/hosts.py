@@ -18,8 +18,8 @@ from ha.admin.kit.shell import REACH_TIMEOUT_S, Shell, last_line, playground_fol
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.problems import Problem
+from ha.lib.ssh import CONNECTION_LOST
 from ha.root import KERNEL_BOOT_ID
-from ha.ssh import CONNECTION_LOST
 
 _RUN = f"""
 mkdir -p -m 700 "$HA_ROOT{FOLDER}" && : >"$HA_ROOT{OUTPUT}" || exit

@@ -23,7 +23,7 @@ from ha.client.process.clock import Clock
 from ha.client.rehearsal.absence import Absence
 from ha.client.source.roll_record import NodeProgress, Record
 from ha.config.name_lists import listed
-from ha.masking import mask
+from ha.lib.masking import mask
 
 POLL_S = 1.0
 PROBLEM_GRACE_S = 20.0

@@ -8,7 +8,6 @@ import signal
 
 import msgspec
 
-from ha import whole_file
 from ha.admin.kit.lock import cluster_lock
 from ha.admin.kit.server import Server
 from ha.admin.kit.shell import Shell
@@ -17,6 +16,7 @@ from ha.admin.roll.handover import COMMAND, Handover, Request
 from ha.admin.roll.hosts import Hosts
 from ha.admin.roll.run import Roll
 from ha.admin.roll.steps import Event, Steps
+from ha.lib import whole_file
 
 
 class Node(Server):

@@ -15,12 +15,12 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from ha import whole_file
 from ha.admin.kit.programs import run
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.corosync.io import conf as corosync_conf
 from ha.corosync.model.keys import DEFAULT_SYNC_TIMEOUT_MS
+from ha.lib import whole_file
 from ha.root import Root
 
 MESSAGES_PER_CHANGE = 2

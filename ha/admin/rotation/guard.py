@@ -16,8 +16,8 @@ from ha.admin.rotation.node import Node
 from ha.admin.rotation.offer import Offers
 from ha.client.errors import ClientError
 from ha.client.process.clock import Clock
+from ha.lib.saved_text import ConfigError
 from ha.root import Root
-from ha.saved_text import ConfigError
 
 POLL_S = 0.5
 

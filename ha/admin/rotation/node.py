@@ -20,11 +20,11 @@ from ha.client.source.cluster_layer import is_corosync
 from ha.client.source.workers import ask
 from ha.corosync.io import conf as corosync_conf
 from ha.corosync.io import refusals
-from ha.crypto import fips
 from ha.heartbeat.model.authkeys import AuthKeys
 from ha.heartbeat.msg import GetNodes, Nodes
+from ha.lib.crypto import fips
+from ha.lib.saved_text import ConfigError
 from ha.root import Root
-from ha.saved_text import ConfigError
 
 LOAD_TIMEOUT_S = 30
 POLL_S = 0.1

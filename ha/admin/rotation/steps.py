@@ -27,10 +27,10 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.source.cluster_layer import is_corosync
 from ha.corosync.io import conf as corosync_conf
-from ha.crypto.ciphers import APPROVED
 from ha.heartbeat.model.authkeys import Method
+from ha.lib.crypto.ciphers import APPROVED
+from ha.lib.saved_text import ConfigError
 from ha.root import Root
-from ha.saved_text import ConfigError
 
 
 class Rotation:

@@ -8,7 +8,7 @@ import platform
 import time
 from pathlib import Path
 
-from ha import __version__, whole_file
+from ha import __version__
 from ha.admin import node_copy
 from ha.admin.backup import destroying
 from ha.admin.backup.occupancy import cluster_files, occupying_files
@@ -20,6 +20,7 @@ from ha.admin.self_test import ports, reading, requests
 from ha.admin.self_test.requests import LOCK, UNIT, Description, Observation, Request, System
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.lib import whole_file
 from ha.root import Root, kernel_boot_id
 
 UNIT_FILE = f"/etc/systemd/system/{UNIT}.service"

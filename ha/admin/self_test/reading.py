@@ -14,7 +14,7 @@ from pathlib import Path
 
 from ha.admin.kit.programs import run
 from ha.admin.self_test.requests import Fips, Process, Selinux
-from ha.crypto import fips
+from ha.lib.crypto import fips
 from ha.root import Root
 
 _WORKER_PREFIX = "ha-"

@@ -19,9 +19,9 @@ from ha.admin.setup.plan import Address
 from ha.client.errors import ClientError
 from ha.client.status.reading import read_status
 from ha.corosync.model import links
-from ha.errors import Error
 from ha.heartbeat.model.ha_cf import DEFAULT_PORT
-from ha.masking import mask
+from ha.lib.errors import Error
+from ha.lib.masking import mask
 from ha.rmd.io.mode import ClusterLayer
 from ha.root import Root
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 
 import secrets
 
-from ha.crypto import ciphers, fips
 from ha.heartbeat.model.authkeys import SECRET_BYTES, AuthKeys, Key, Method
+from ha.lib.crypto import ciphers, fips
 
 GENERATED: tuple[Method, ...] = (ciphers.UNAPPROVED, ciphers.APPROVED, "hmac-sha256")
 HEADER = "# Keys of the cluster: the same on every node, readable by root alone. Written by `ha keys`.\n"

@@ -16,8 +16,8 @@ from ha.heartbeat.io.udp import is_own_address
 from ha.heartbeat.model.ha_cf import HaCf
 from ha.heartbeat.model.ha_cf_parser import parse
 from ha.heartbeat.model.medium import Medium
+from ha.lib.saved_text import decoded
 from ha.root import Root
-from ha.saved_text import decoded
 
 IP_COMMAND_TIMEOUT_S = 10
 LOOPBACK = "lo"

@@ -12,9 +12,9 @@ from typing import Annotated
 
 from msgspec import Meta, Struct
 
+from ha.lib.whole_file import sync_folder
 from ha.rmd.io.directories import cluster_owner
 from ha.root import Root
-from ha.whole_file import sync_folder
 
 
 class NewFile(Struct, frozen=True):

@@ -35,7 +35,7 @@ from ha.apphbd.msg import (
     Notice,
     ShuttingDown,
 )
-from ha.machine import (
+from ha.lib.machine import (
     Client,
     Connected,
     Effect,

@@ -25,7 +25,7 @@ from ha.apphbd.msg import (
     Register,
     Subscribe,
 )
-from ha.machine import Client, Execute, Message, Outbox
+from ha.lib.machine import Client, Execute, Message, Outbox
 
 MAX_APPLICATIONS = 256
 MAX_PER_USER = 64

@@ -18,7 +18,7 @@ from ha.apphbd.core.rmd_monitor import RmdMonitor
 from ha.apphbd.core.timers import Timers
 from ha.apphbd.core.watched import Key, Watched
 from ha.apphbd.msg import Beat, ClientLine, Clients, Expect, ExpectProgram, Goodbye
-from ha.machine import Outbox
+from ha.lib.machine import Outbox
 
 MAX_CLIENTS = 512
 """The most clients that are monitored. The heartbeats of further ones are ignored, and the first is logged."""

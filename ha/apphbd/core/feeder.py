@@ -9,8 +9,8 @@ from ha.apphbd.core.rmd_monitor import RmdMonitor
 from ha.apphbd.core.timers import Timers
 from ha.apphbd.model import End
 from ha.apphbd.msg import Lease, LeaseLapsed, Watchdog
-from ha.log_events import NodeResetting
-from ha.machine import Execute, Outbox, Tickle
+from ha.lib.log_events import NodeResetting
+from ha.lib.machine import Execute, Outbox, Tickle
 
 
 class WatchdogFeeder:

@@ -12,8 +12,8 @@ docs/internals/timing.md explains what peers may conclude, and when.
 from __future__ import annotations
 
 from ha.apphbd.msg import LEASE_MS, Lease
-from ha.log_events import NodeResetting
-from ha.machine import Instant, Outbox
+from ha.lib.log_events import NodeResetting
+from ha.lib.machine import Instant, Outbox
 
 
 class LeaseWatch:

@@ -10,7 +10,7 @@ from __future__ import annotations
 from ha.apphbd.core.reporter import RMD, Reporter
 from ha.apphbd.core.watched import EventName, Key, Watched
 from ha.apphbd.msg import ExpectProgram, Notice, Promised
-from ha.machine import Outbox
+from ha.lib.machine import Outbox
 
 
 class Programs:

@@ -13,8 +13,8 @@ import errno
 from ha.apphbd.core.watched import EventName, Watched
 from ha.apphbd.model import KeepFailure
 from ha.apphbd.msg import ClientEvent
-from ha.log_events import NodeResetting
-from ha.machine import Client, Execute, Local, Outbox
+from ha.lib.log_events import NodeResetting
+from ha.lib.machine import Client, Execute, Local, Outbox
 
 RMD = Local("rmd")
 

@@ -21,8 +21,8 @@ from ha.apphbd.core.watched import Key, Watched
 from ha.apphbd.model import End, ReplaceRmd
 from ha.apphbd.model.starvation import ReadUsage, Starvation, Usage
 from ha.apphbd.msg import Beat
-from ha.log_events import WorkerFailed
-from ha.machine import Execute, Instant, Outbox
+from ha.lib.log_events import WorkerFailed
+from ha.lib.machine import Execute, Instant, Outbox
 
 MAX_SHORT_LIVES = 5
 """How many rmds in a row may die within SHORT_LIFE_MS. Then apphbd exits, and a watchdog resets the node."""

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from ha.machine import Instant, Outbox
+from ha.lib.machine import Instant, Outbox
 
 
 class Timers:

@@ -8,8 +8,8 @@ from typing import Literal, TypeAlias
 from msgspec import Struct
 
 from ha.apphbd.msg import Register
-from ha.log_events import WorkerFailed
-from ha.machine import Instant, Outbox
+from ha.lib.log_events import WorkerFailed
+from ha.lib.machine import Instant, Outbox
 
 FORGET_MS = 60_000
 """A hung client whose exit will not be reported to apphbd is forgotten after this time."""

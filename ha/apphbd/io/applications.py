@@ -13,7 +13,7 @@ from ha.apphbd.msg import AppAnswer
 from ha.ipc import credentials
 from ha.ipc.listener import MODE_FOR_EVERYBODY, Listener
 from ha.ipc.log_limits import Moderation
-from ha.machine import Client, Instant, Local, Message
+from ha.lib.machine import Client, Instant, Local, Message
 from ha.root import Root
 
 PROGRAM = "apphb"

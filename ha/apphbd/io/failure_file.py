@@ -11,8 +11,8 @@ import os
 
 import msgspec
 
-from ha import whole_file
 from ha.apphbd.msg import ClientEvent
+from ha.lib import whole_file
 from ha.rmd.msg import PAIR_VARIABLE
 from ha.root import Root, kernel_boot_id
 

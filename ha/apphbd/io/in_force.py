@@ -7,9 +7,9 @@ import contextlib
 
 import msgspec
 
-from ha import whole_file
 from ha.apphbd.model import Settings
 from ha.apphbd.model.driver import Driver
+from ha.lib import whole_file
 from ha.root import Root
 
 FILE = "apphbd.json"

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from ha import whole_file
-from ha.machine import Instant
+from ha.lib import whole_file
+from ha.lib.machine import Instant
 from ha.root import Root, kernel_boot_id
 
 MAX_BYTES = 256

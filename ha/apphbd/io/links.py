@@ -17,7 +17,7 @@ from ha.ipc.limits import MAX_HELLO_BYTES, MAX_PROGRAM_FRAME_BYTES
 from ha.ipc.listener import Listener
 from ha.ipc.log_limits import Moderation
 from ha.ipc.stream import MessageStream
-from ha.machine import Client, Instant, Local, Message
+from ha.lib.machine import Client, Instant, Local, Message
 from ha.root import Root
 
 MAX_PEERS = 64

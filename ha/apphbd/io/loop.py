@@ -34,8 +34,8 @@ from ha.apphbd.model.starvation import ReadUsage
 from ha.apphbd.msg import Beat, ClientEvent, Expect, Gone, Goodbye, Notice, Promised
 from ha.ipc.codec import CodecError
 from ha.ipc.journal import Journal
-from ha.log_events import LogEvent
-from ha.machine import (
+from ha.lib.log_events import LogEvent
+from ha.lib.machine import (
     Arm,
     Client,
     Disarm,

@@ -26,7 +26,7 @@ from ha.apphbd.model.notices import MAX_NOTICE_BYTES, NoticeError, parse
 from ha.apphbd.msg import ExpectProgram, Gone, Notice
 from ha.ipc.credentials import ANCILLARY_BYTES, sender_of
 from ha.ipc.log_limits import Moderation
-from ha.machine import Instant, Level, Message
+from ha.lib.machine import Instant, Level, Message
 
 MAX_NOTICES_PER_TURN = 16
 PAUSE_MS = 20

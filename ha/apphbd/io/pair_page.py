@@ -13,7 +13,7 @@ import os
 from msgspec.structs import replace
 
 from ha.apphbd.msg import Beat
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 RMD_AT, APPHBD_AT = range(2)
 """The indices of the 8-byte words with the Instant of each side's last heartbeat, which is 0 before the first."""

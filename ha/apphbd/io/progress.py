@@ -12,7 +12,7 @@ import os
 import struct
 from functools import cache
 
-from ha.machine import Client, Connected, Event, Finished, Fired, Local, Lost, Received, Remote, Wire
+from ha.lib.machine import Client, Connected, Event, Finished, Fired, Local, Lost, Received, Remote, Wire
 
 STAGE, EVENTS, EFFECTS = range(8, 11)
 """The indices of these 8-byte words in the page. They follow those of `ha.apphbd.io.pulse`."""

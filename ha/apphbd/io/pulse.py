@@ -14,9 +14,9 @@ import mmap
 import os
 from collections.abc import Callable
 
-from ha import system_calls
 from ha.apphbd.msg import PULSE_VARIABLE, Beat, Expect, Gone
-from ha.machine import Instant
+from ha.lib import system_calls
+from ha.lib.machine import Instant
 
 AT, INTERVAL, WARNTIME, DEADLINE = range(4)
 """The indices of the page's aligned 8-byte words. Only AT changes after the first heartbeat."""

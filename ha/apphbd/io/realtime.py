@@ -13,7 +13,7 @@ import gc
 import os
 import resource
 
-from ha.errors import Error
+from ha.lib.errors import Error
 
 PRIORITY = 2
 """apphbd's SCHED_RR priority. It is above that of ccm, which has the lowest real-time priority."""

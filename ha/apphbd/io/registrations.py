@@ -10,7 +10,6 @@ from typing import Protocol
 
 from msgspec.structs import replace
 
-from ha import system_calls, whole_file
 from ha.apphbd.model.registrations import (
     MAX_FILE_BYTES,
     AwaitEnd,
@@ -20,7 +19,8 @@ from ha.apphbd.model.registrations import (
     decode,
     encode,
 )
-from ha.machine import Level
+from ha.lib import system_calls, whole_file
+from ha.lib.machine import Level
 from ha.root import Root, kernel_boot_id
 
 FILE = "applications"

@@ -14,13 +14,13 @@ import socket
 import time
 from collections.abc import Iterable
 
-from ha import system_calls
 from ha.apphbd.io.process_groups import kill_groups, members_of
 from ha.apphbd.io.realtime import hurry_to_end
 from ha.apphbd.model import ReplaceRmd
 from ha.ipc import codec
 from ha.ipc.limits import MAX_DATAGRAM_BYTES
-from ha.machine import Message
+from ha.lib import system_calls
+from ha.lib.machine import Message
 
 CHANNEL_VARIABLE = "HA_RMD_CHANNEL"
 """The environment variable with apphbd's descriptor of the channel and rmd's pid, such as "5:4711"."""

@@ -8,8 +8,8 @@ import os
 from msgspec.structs import replace
 
 from ha.apphbd.model import Settings, read_apphbd_cf, watchdog_of_ha_cf
+from ha.lib.whole_file import config_text
 from ha.root import Root
-from ha.whole_file import config_text
 
 WATCHDOG_VARIABLE = "HA_WATCHDOG"
 """The environment variable with which tests and playgrounds override the watchdog device; "" means none."""

@@ -5,9 +5,9 @@ from __future__ import annotations
 
 import msgspec
 
-from ha import whole_file
 from ha.apphbd.io.stderr import to_stderr
 from ha.apphbd.model.driver import StopNotice
+from ha.lib import whole_file
 from ha.root import Root
 
 FILE = "watchdog-stop-notice.json"

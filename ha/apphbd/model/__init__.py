@@ -12,7 +12,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ha.apphbd.msg import ClientEvent
-from ha.directives import ConfigError, absolute_path, boolean, directives, milliseconds
+from ha.lib.directives import ConfigError, absolute_path, boolean, directives, milliseconds
 
 UNUSED_DIRECTIVES = frozenset({"debug_level", "debugfile", "logfile", "notify_plugin"})
 """Heartbeat's directives that are accepted but ignored: logd writes the logs, and rmd gets the notifications."""

@@ -18,7 +18,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 MAX_DEADLINES = 5
 """A starved process counts as hung if it gets no CPU time for this many of its deadlines."""

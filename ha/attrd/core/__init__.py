@@ -25,7 +25,7 @@ none. A remote node is never a member, and its attributes last until the DC clea
 from __future__ import annotations
 
 from ha.attrd.core.attrd import Attrd
-from ha.machine import Machine
+from ha.lib.machine import Machine
 
 
 def build(*, node: str, boot_id: str = "") -> Machine:

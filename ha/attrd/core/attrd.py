@@ -37,7 +37,7 @@ from ha.ccm.msg import MembershipEvent, View
 from ha.cib.msg import Answer, Written
 from ha.heartbeat.msg import ModuleStatus
 from ha.ipc.cluster_size import size_factor
-from ha.machine import (
+from ha.lib.machine import (
     Connected,
     Effect,
     Event,

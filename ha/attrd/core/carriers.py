@@ -32,7 +32,7 @@ from ha.cib.language.required_links import (
     links_text,
     read_links,
 )
-from ha.machine import Execute, Instant
+from ha.lib.machine import Execute, Instant
 
 TIMER, RETRY_TIMER = "carriers", "carriers-retry"
 RETRY_MS = 10_000

@@ -20,7 +20,7 @@ from ha.attrd.core.table import AttributeTable, Key
 from ha.attrd.msg import DAMPENED_ORIGIN, Entry
 from ha.cib.model.query import MAX_XPATH_LENGTH
 from ha.cib.msg import Answer, Query, Write, Written
-from ha.machine import Instant, Local
+from ha.lib.machine import Instant, Local
 
 CIB = Local("cib")
 RESEND_MS = 500

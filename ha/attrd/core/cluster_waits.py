@@ -15,7 +15,7 @@ from ha.attrd.core.table import AttributeTable, Key
 from ha.attrd.model import UTILIZATION
 from ha.attrd.msg import AskTable, AwaitAttribute, Excerpt, Stamp, Table, Updated
 from ha.cib.language.node_names import node_key
-from ha.machine import Instant, Remote
+from ha.lib.machine import Instant, Remote
 
 
 class Wait(Struct):

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from ha.ccm.msg import View
-from ha.machine import Client, Local, Members, Message, Outbox, Remote
+from ha.lib.machine import Client, Local, Members, Message, Outbox, Remote
 
 Caller = Local | Client
 

@@ -27,7 +27,7 @@ from ha.attrd.core.cib_writer import CibWriter
 from ha.attrd.core.context import BUSY, INVALID_PARAMETER, MAX_PENDING_REQUESTS, Context
 from ha.attrd.core.table import AttributeTable, Key, spreads
 from ha.attrd.msg import Change, Done, Entry, Spread, Stamp
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 MAX_REMEMBERED_CHANGES = 5_000
 """How many completed changes are remembered, so that they are recognised when they are resent."""

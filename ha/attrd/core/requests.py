@@ -36,7 +36,7 @@ from ha.attrd.msg import (
     Updated,
 )
 from ha.cib.language.node_names import node_key
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 REQUEST_TIMEOUT_MS = 20_000
 """A request that is not confirmed within this time is answered with TIMED_OUT."""

@@ -17,7 +17,7 @@ from ha.attrd.core.context import Caller, Context
 from ha.attrd.core.table import AttributeTable, spreads
 from ha.attrd.model import STORAGE_KEY, Saved
 from ha.attrd.msg import KeepAttributes
-from ha.machine import Persist
+from ha.lib.machine import Persist
 
 
 class SavedAttributes:

@@ -23,7 +23,7 @@ from ha.attrd.msg import AskTable, Entry, Excerpt, Spread, Stamp, Table
 from ha.ccm.msg import View, lives
 from ha.cib.msg import Answer, Query
 from ha.ipc.cluster_size import size_factor
-from ha.machine import Persist, Remote
+from ha.lib.machine import Persist, Remote
 
 LOAD_TIMEOUT_MS = 2_000
 """How long a starting attrd waits for the other members' tables, or for the CIB, before it continues without them."""

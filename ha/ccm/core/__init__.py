@@ -73,7 +73,7 @@ from ha.ccm.core.tie_breaker import TieBreaker
 from ha.ccm.model import quorum
 from ha.ccm.msg import NodeList
 from ha.heartbeat.model.tie_breaker import TieBreakerConfig
-from ha.machine import Machine
+from ha.lib.machine import Machine
 
 REPEAT_MS = 50
 """The first delay before unanswered messages are repeated. It doubles after each repeat without progress."""

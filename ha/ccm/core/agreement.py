@@ -24,8 +24,8 @@ from ha.ccm.core.reporter import Reporter
 from ha.ccm.core.tie_breaker import TieBreaker
 from ha.ccm.core.view_status import ViewStatus
 from ha.ccm.msg import Accept, Delivered, Flush, Propose, ViewId, lives
-from ha.log_events import Evicted, ViewAgreed, ViewInDoubt, ViewProposed
-from ha.machine import Remote
+from ha.lib.log_events import Evicted, ViewAgreed, ViewInDoubt, ViewProposed
+from ha.lib.machine import Remote
 
 STEPS_LIMIT = 20
 """The most changes that one event can cause. More means an endless loop, which is a broken invariant."""

@@ -12,8 +12,8 @@ from ha.ccm.core.connectivity import Connectivity, is_withdrawn
 from ha.ccm.model import State, quorum
 from ha.ccm.model.quorum import Facts
 from ha.ccm.msg import Change, Ended, EventName, MembershipEvent, NodeList, View, ViewId, lives
-from ha.log_events import NodeFenced
-from ha.machine import Instant, Local, Outbox, Persist
+from ha.lib.log_events import NodeFenced
+from ha.lib.machine import Instant, Local, Outbox, Persist
 
 LOSSES = "losses"
 """Timer: armed while one node is dead and more are about to be declared dead.

@@ -15,7 +15,7 @@ from collections import deque
 from ha.ccm.core.context import Context
 from ha.ccm.msg import Report, View
 from ha.heartbeat.msg import NodeState
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 HOLD_TIMER = "held"
 """Prefix of the timer that ends the exclusion of one node."""

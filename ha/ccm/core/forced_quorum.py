@@ -28,7 +28,7 @@ from ha.ccm.core.view_status import ViewStatus
 from ha.ccm.model.quorum import TwoNode
 from ha.ccm.msg import Ended, GoingOn, GoOnWithout, NodeList, next_era
 from ha.heartbeat.model.ha_cf import MAX_NODES
-from ha.machine import Remote
+from ha.lib.machine import Remote
 
 
 class ForcedQuorum:

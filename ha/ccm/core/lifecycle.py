@@ -12,7 +12,7 @@ from ha.ccm.core.context import Context
 from ha.ccm.core.tie_breaker import TieBreaker
 from ha.ccm.msg import Ended, Report, ViewUsed
 from ha.heartbeat.msg import NodeStatus
-from ha.machine import Started
+from ha.lib.machine import Started
 
 INITDEAD = "initdead"
 """Timer: a node that has just started stops waiting for absent nodes."""

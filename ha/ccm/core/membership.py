@@ -52,7 +52,7 @@ from ha.ccm.msg import (
     Vouch,
 )
 from ha.heartbeat.msg import LinkStatus, ModuleStatus, NodeFenced, NodeStatus, PingStatus
-from ha.machine import (
+from ha.lib.machine import (
     Client,
     Connected,
     Effect,

@@ -36,7 +36,7 @@ from ha.ccm.core.multicast_queue import MulticastQueue
 from ha.ccm.msg import MAX_MULTICAST_BYTES, WINDOW, Cast, Casts, CastsTaken, Delivered, Multicast, View
 from ha.heartbeat.msg import Deliver, Transmit
 from ha.ipc.cluster_size import size_factor
-from ha.machine import Local, Remote
+from ha.lib.machine import Local, Remote
 
 TIMER = "multicast"
 REPEAT_MS, MAX_REPEAT_MS = 250, 4_000

@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections import deque
 
 from ha.ccm.msg import MAX_MULTICAST_BYTES, Multicast
-from ha.machine import Outbox
+from ha.lib.machine import Outbox
 
 MAX_WAITING, MAX_WAITING_BYTES = 10_000, 32 * 1024 * 1024
 """Further messages are dropped and logged."""

@@ -54,7 +54,7 @@ from ha.heartbeat.model.directives import is_node_name
 from ha.heartbeat.model.ha_cf import MAX_NODES
 from ha.heartbeat.msg import NodeStatus, SetNodes
 from ha.ipc.codec import encode
-from ha.machine import Everyone, Local, Remote
+from ha.lib.machine import Everyone, Local, Remote
 
 HEARTBEAT = Local("heartbeat")
 

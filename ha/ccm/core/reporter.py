@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from ha.ccm.core.context import Context
 from ha.ccm.msg import Reach, Report
-from ha.machine import Everyone, Instant, Remote
+from ha.lib.machine import Everyone, Instant, Remote
 
 RELAY_PAUSE_MS, MAX_RELAY_PAUSE_MS = 20, 4_000
 """The first and the longest delay between messages that only relay reports. It doubles until relaying stops."""

@@ -14,7 +14,7 @@ from ha.ccm.core.reporter import Reporter
 from ha.ccm.core.responsiveness import Responsiveness
 from ha.ccm.core.view_status import ViewStatus
 from ha.ipc.cluster_size import is_large
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 REVIEW = "review"
 """Timer: run a review that was delayed to cover several messages."""

@@ -44,7 +44,7 @@ from ha.ccm.core.context import Context
 from ha.ccm.model import register
 from ha.ccm.model.register import Contents, Failed, Grant, Outdated, ReadRegister, WriteRegister, Written
 from ha.ccm.msg import ERA, Change, Propose, Report, TieBreakerTested, View, ViewId, lives, next_era
-from ha.machine import Execute, Level
+from ha.lib.machine import Execute, Level
 
 DEADLINE = "tie-breaker-deadline"
 """Timer: the half forms a view without quorum if the tie-breaker has not answered by then."""

@@ -20,7 +20,7 @@ from ha.ccm.core.context import Context
 from ha.ccm.core.responsiveness import Responsiveness
 from ha.ccm.core.view_status import ViewStatus
 from ha.ccm.msg import AskToVouch, Cast, Casts, CastsTaken, Propose, View, ViewId, ViewProof, Vouch
-from ha.machine import Instant, Local, Message, Remote
+from ha.lib.machine import Instant, Local, Message, Remote
 
 RETRY_TIMER, SILENCE_TIMER = "proof-retry", "proof-silence"
 RETRY_MS = 500

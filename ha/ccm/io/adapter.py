@@ -17,7 +17,7 @@ from ha.ccm.io.register import Register, attempt
 from ha.ccm.model.register import Failed, ReadRegister, WriteRegister
 from ha.ccm.msg import TieBreakerTested
 from ha.heartbeat.model.tie_breaker import TieBreakerConfig
-from ha.machine import Finished, Level, Local, Received
+from ha.lib.machine import Finished, Level, Local, Received
 from ha.shell import Loop
 
 

@@ -6,7 +6,7 @@ from __future__ import annotations
 import os
 import stat
 
-from ha.saved_text import ConfigError, decoded
+from ha.lib.saved_text import ConfigError, decoded
 
 MAX_CREDENTIALS_BYTES = 16 << 10
 

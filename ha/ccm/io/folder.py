@@ -19,7 +19,7 @@ from pathlib import Path
 
 from ha.ccm.io.register import Ready, Register, at_once
 from ha.ccm.model.register import GRANT_LIMIT_BYTES, Contents, Failed, Outdated, ReadOutcome, WriteOutcome, Written
-from ha.whole_file import sync_folder
+from ha.lib.whole_file import sync_folder
 
 MARK = "tie-breaker"
 KEPT = 16

@@ -18,7 +18,7 @@ from ha.ccm.io.register import Register
 from ha.ccm.model.proof import Proof, problem, untested, updated
 from ha.ccm.msg import TieBreakerTested
 from ha.heartbeat.model.tie_breaker import TieBreakerConfig
-from ha.machine import Level
+from ha.lib.machine import Level
 
 FIRST_RETRY_S = 1.0
 READ_INTERVAL_S = 60.0

@@ -15,7 +15,7 @@ from urllib.parse import quote, unquote_to_bytes, urlsplit
 from ha.ccm.io.credentials import read_credentials
 from ha.ccm.io.http import HttpRegister
 from ha.ccm.io.transport import Tls
-from ha.crypto import fips
+from ha.lib.crypto import fips
 
 KEY_ID, SECRET_KEY, SESSION_TOKEN = "aws_access_key_id", "aws_secret_access_key", "aws_session_token"
 _KEY_PREFIX = "AWS4"

@@ -14,7 +14,7 @@ from msgspec import Struct
 from ha.ccm.io.credentials import read_protected
 from ha.ccm.io.register import Ready, at_once
 from ha.ccm.model.register import GRANT_LIMIT_BYTES
-from ha.tls_client import verifying_context
+from ha.lib.tls_client import verifying_context
 
 MAX_RESPONSE_BYTES = 2 * GRANT_LIMIT_BYTES
 """Room for the largest grant in base64."""

@@ -32,7 +32,7 @@ from ha.cib.model.schema import Schema
 from ha.cib.model.ticket_writes import TicketWrite, may_concern_tickets
 from ha.cib.model.validated_write import apply_write
 from ha.cib.msg import OPENING, ChangeRefused, Forward, Written
-from ha.machine import Local
+from ha.lib.machine import Local
 
 
 class AppliedWrite(Struct, frozen=True):

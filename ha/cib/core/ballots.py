@@ -11,7 +11,7 @@ from ha.cib.core.context import Context
 from ha.cib.core.followers import MAX_IN_FLIGHT
 from ha.cib.model.replica import Replica
 from ha.cib.msg import Ballot, Version
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 _NO_BALLOT = Ballot(ViewId(-1, ""), 0, "")
 

@@ -26,7 +26,7 @@ from ha.cib.model.replica import Replica
 from ha.cib.model.survivor_writes import PreparedChange, may_wait
 from ha.cib.model.ticket_writes import may_concern_tickets
 from ha.cib.msg import Forward, StillWaiting, Write, Written
-from ha.machine import Client, Instant, Local
+from ha.lib.machine import Client, Instant, Local
 
 WRITE_TIMEOUT_MS = 20_000
 RESEND_MS = 1_000

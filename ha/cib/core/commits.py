@@ -17,7 +17,7 @@ from ha.cib.core.storage import Disks
 from ha.cib.core.undo import Undo
 from ha.cib.model.replica import Replica
 from ha.cib.msg import OPENING, Leading, Written
-from ha.machine import Local
+from ha.lib.machine import Local
 
 COMMIT_DELAY_MS = 20
 """How long the report of a commit waits for a further proposal to carry it, because writes tend to come in bursts.

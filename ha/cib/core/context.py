@@ -7,7 +7,7 @@ from ha.ccm.msg import Synchronized, View, ViewId
 from ha.cib.model.document import Snapshot
 from ha.cib.model.release import too_new
 from ha.cib.model.store import KeepDropped
-from ha.machine import Client, Execute, Local, Message, Outbox, Remote
+from ha.lib.machine import Client, Execute, Local, Message, Outbox, Remote
 
 Caller = Local | Remote | Client
 

@@ -22,7 +22,7 @@ from ha.cib.core.context import Context
 from ha.cib.core.member import whole_of
 from ha.cib.model.replica import Replica
 from ha.cib.msg import Ballot, Collect, Commit, Entry, Fetch, Have, Propose
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 MAX_IN_FLIGHT = 1024
 """The most uncommitted entries. Further writes are refused with "try again"."""

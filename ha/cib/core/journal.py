@@ -15,7 +15,7 @@ from ha.cib.model.store import MAX_JOURNAL_BYTES, AppendRecords, Change, Checkpo
 from ha.cib.msg import Entry
 from ha.ipc.disks import HANGS, WRITE_TIMEOUT_MS, failure_note, recovery_note
 from ha.ipc.log_limits import Trouble
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 RETRY_MS = 500
 MAX_RETRY_MS = 8_000

@@ -51,7 +51,7 @@ from ha.cib.msg import (
 )
 from ha.cib.schema import load
 from ha.ipc.log_limits import Trouble
-from ha.machine import (
+from ha.lib.machine import (
     Client,
     Connected,
     Effect,

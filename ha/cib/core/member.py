@@ -36,7 +36,7 @@ from ha.cib.msg import (
     Propose,
     Whole,
 )
-from ha.machine import Level
+from ha.lib.machine import Level
 
 COMMIT_TIMEOUT_MS = 500
 """How long an entry may stay uncommitted before the follower asks the primary about it."""

@@ -21,7 +21,7 @@ from ha.cib.core.context import Context
 from ha.cib.language.option_sets import cluster_options
 from ha.cib.model.replica import Replica
 from ha.cib.msg import PeerFencing
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 REPORT_TIMEOUT_MS = 20_000
 """Long enough for a hung crmd to be replaced and elected."""

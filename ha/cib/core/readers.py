@@ -22,7 +22,7 @@ from ha.cib.model.sections import SECTIONS
 from ha.cib.model.store import PublishCib, encode_requests
 from ha.cib.msg import Answer, Changed, Entry, Query, Version, Written
 from ha.ipc.log_limits import Trouble
-from ha.machine import Local
+from ha.lib.machine import Local
 
 MAX_SUBSCRIBERS = 512
 RETRY_MS = 500

@@ -23,7 +23,7 @@ from ha.cib.language.limits import MAX_DOCUMENT_BYTES
 from ha.cib.model.patience import allowance_ms
 from ha.cib.model.replica import Replica
 from ha.cib.msg import OPENING, Waiting
-from ha.machine import Instant, Local
+from ha.lib.machine import Instant, Local
 
 FIRST_REPORT_MS = 2_000
 REPORT_MS = 900

@@ -19,7 +19,7 @@ from ha.cib.model.query import is_direct
 from ha.cib.model.remote_users import remote_user
 from ha.cib.model.store import FindUser
 from ha.cib.msg import Answer, Query, Subscribe, Write, Written
-from ha.machine import Client, Local
+from ha.lib.machine import Client, Local
 
 CONNECTD, GATEWAYD = Local("connectd"), Local("gatewayd")
 MAX_WAITING = 1024

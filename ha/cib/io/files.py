@@ -25,7 +25,7 @@ from ha.cib.language.saved_xml import to_utf8
 from ha.cib.model.document import Document
 from ha.cib.model.store import CheckpointCib
 from ha.cib.msg import Version
-from ha.whole_file import drop_oldest, exists, sync_folder, write_all
+from ha.lib.whole_file import drop_oldest, exists, sync_folder, write_all
 
 MAX_BACKUPS = 100
 MAX_DROPPED = 50

@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from ha.cib.msg import Version
-from ha.whole_file import write_all
+from ha.lib.whole_file import write_all
 
 FOLDER = "history"
 """Below the CIB's folder."""

@@ -24,13 +24,13 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from pathlib import Path
 
-from ha import whole_file
 from ha.cib.io import history, pacemaker_schemas
 from ha.cib.language.limits import MAX_DOCUMENT_BYTES
 from ha.cib.language.refusal import Refusal
 from ha.cib.model.pacemaker_copy import for_pacemaker, from_pacemaker
+from ha.lib import whole_file
+from ha.lib.whole_file import drop_oldest, exists, sync_folder
 from ha.root import Root
-from ha.whole_file import drop_oldest, exists, sync_folder
 
 FOLDER = "/var/lib/pacemaker/cib"
 STAMP = "cib.heartbeat"

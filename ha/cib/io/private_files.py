@@ -19,14 +19,14 @@ from pathlib import Path
 
 import msgspec
 
-from ha import whole_file
 from ha.cib.io.users import whole_cib_readers
 from ha.cib.language.parse import parse_own
 from ha.cib.model.acl import User, acls_apply_to
 from ha.cib.model.sections import SECTIONS
-from ha.directives import ConfigError
 from ha.ipc import restrictions
 from ha.ipc.restrictions import Readers, Restrictions
+from ha.lib import whole_file
+from ha.lib.directives import ConfigError
 from ha.logd.io.settings import read_settings
 from ha.root import Root
 

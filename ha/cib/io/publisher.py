@@ -29,8 +29,8 @@ from ha.cib.io.lock import WriterLock
 from ha.cib.io.reader import CibReader
 from ha.cib.model.store import PublishCib
 from ha.cib.msg import CibCopy
+from ha.lib.whole_file import write_all
 from ha.root import Root
-from ha.whole_file import write_all
 
 KEPT_MIN, KEPT_MAX = 4, 32
 """How many generations stay readable: at least KEPT_MIN, and up to KEPT_MAX while they fit into KEPT_BYTES."""

@@ -19,7 +19,7 @@ from urllib.parse import SplitResult, urlsplit
 from msgspec import Struct
 
 from ha.cib.language.values import exact_milliseconds
-from ha.masking import mask
+from ha.lib.masking import mask
 
 KINDS = ("http", "tcp", "command")
 HTTP_KEYS = ("host", "status")

@@ -16,7 +16,7 @@ from ha.cib.language.limits import MAX_DOCUMENT_BYTES
 from ha.cib.language.refusal import Rc, Refusal
 from ha.cib.language.saved_xml import to_utf8, without_misleading_declaration
 from ha.cib.language.syntax_errors import line_of_stray_text, stray_text_fault, syntax_refusal
-from ha.escaping import printable
+from ha.lib.escaping import printable
 
 __all__ = ["MAX_DOCUMENT_BYTES", "describe", "line_of", "own_pull_parser", "parse", "parse_metadata", "parse_own"]
 

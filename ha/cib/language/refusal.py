@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from enum import IntEnum
 
-from ha.errors import with_remedy
+from ha.lib.errors import with_remedy
 
 
 class Rc(IntEnum):

@@ -11,7 +11,7 @@ import re
 
 from ha.cib.language.characters import NOT_XML, name_of, unusual_character_note
 from ha.cib.language.refusal import Rc, Refusal
-from ha.errors import Error
+from ha.lib.errors import Error
 
 _BLANKS = " \t\r\n"
 _NAME = r"[^\W\d][\w.:-]*+"

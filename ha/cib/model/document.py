@@ -20,7 +20,7 @@ from ha.cib.model.part_text import PartText, start_tag, text_of
 from ha.cib.model.sections import CONTAINERS, SECTIONS
 from ha.cib.model.version import numbers_of, version_of
 from ha.cib.msg import Version
-from ha.crypto import checksum
+from ha.lib.crypto import checksum
 
 FEATURE_SET = "3.16.2"
 """The crm_feature_set of a new CIB. Nodes check the schema instead, and `pacemaker_copy` lowers it for Pacemaker.

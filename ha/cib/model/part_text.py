@@ -14,8 +14,8 @@ from typing import NamedTuple, cast
 
 from lxml import etree
 
-from ha.crypto import checksum
-from ha.crypto.checksum import Checksum
+from ha.lib.crypto import checksum
+from ha.lib.crypto.checksum import Checksum
 
 LARGE_BYTES = 64 * 1024
 """Smaller parts are serialised and hashed as a whole, which takes no extra memory."""

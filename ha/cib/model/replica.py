@@ -20,7 +20,7 @@ from ha.cib.model.document import Document, Snapshot
 from ha.cib.model.edit import Transaction
 from ha.cib.model.store import MAX_REQUESTS, Base
 from ha.cib.msg import Ballot, Entry, Fork, Known, Position, Version
-from ha.crypto import checksum
+from ha.lib.crypto import checksum
 
 
 class Pending(Struct, frozen=True):

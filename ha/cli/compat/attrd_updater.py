@@ -20,8 +20,8 @@ from ha.client.exit_codes import Exit
 from ha.client.source.attributes import expect_updated, name_pattern, query, update
 from ha.client.source.nodes import target_node
 from ha.client.source.workers import connected
-from ha.escaping import printable
 from ha.ipc.client import Connection
+from ha.lib.escaping import printable
 from ha.root import Root, RootError
 
 PROGRAM = "attrd_updater"

@@ -23,7 +23,7 @@ from ha.client.source.cib import open_cib
 from ha.client.source.cib_choice import chosen_file
 from ha.client.source.nodes import find_node, target_node
 from ha.client.source.pairs import NODE_SECTIONS, SECTIONS, Pair, Pairs, listed
-from ha.escaping import printable
+from ha.lib.escaping import printable
 from ha.root import Root, RootError
 
 LIFETIMES = {"reboot": "status", "forever": "nodes"}

@@ -33,7 +33,7 @@ from ha.client.source.access import marked_lines
 from ha.client.source.checksums import on_disk_sum, versioned_sum
 from ha.client.source.cib import CibSource, open_cib, places
 from ha.client.source.xml_input import STANDARD_INPUT, parsed, read_argument, read_file
-from ha.escaping import printable
+from ha.lib.escaping import printable
 from ha.root import Root
 
 PROGRAM = "cibadmin"

@@ -20,7 +20,7 @@ from ha.client.exit_codes import Exit
 from ha.client.secrets import stored as stored_secrets
 from ha.client.source.cib import open_cib, read_cib
 from ha.client.source.xml_input import parsed
-from ha.escaping import printable
+from ha.lib.escaping import printable
 from ha.root import Root, RootError
 from ha.runner import secrets as files
 

@@ -16,7 +16,7 @@ from ha.client.exit_codes import Exit, words
 from ha.client.source.cib import open_cib
 from ha.client.source.durations import DurationError, parse_duration
 from ha.client.source.pairs import Pairs
-from ha.escaping import printable
+from ha.lib.escaping import printable
 from ha.root import Root, RootError
 
 PROGRAM = "crm_failcount"

@@ -14,7 +14,6 @@ from collections.abc import Callable, Iterator, Sequence
 
 from lxml import etree
 
-from ha import whole_file
 from ha.cib.language.refusal import Refusal
 from ha.cib.language.xml_text import as_xml
 from ha.cib.model.diff import diff_of
@@ -26,7 +25,8 @@ from ha.client.exit_codes import Exit
 from ha.client.source.cib import CibSource, open_cib
 from ha.client.source.cib_choice import chosen_file, shadow_file
 from ha.client.source.xml_input import STANDARD_INPUT, read_file
-from ha.escaping import printable
+from ha.lib import whole_file
+from ha.lib.escaping import printable
 from ha.root import Root
 
 PROGRAM = "crm_shadow"

@@ -25,7 +25,7 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.source.cib import CibSource, open_cib, write_or_fail
 from ha.client.source.xml_input import parsed, read_file
-from ha.escaping import printable, printable_lines
+from ha.lib.escaping import printable, printable_lines
 from ha.root import Root
 
 PROGRAM = "crm_ticket"

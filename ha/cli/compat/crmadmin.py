@@ -23,8 +23,8 @@ from ha.client.source.durations import MAX_SECONDS, DurationError, parse_duratio
 from ha.client.source.nodes import guest_nodes, node_entries, remote_nodes
 from ha.client.source.workers import connected
 from ha.crm.msg import GetState, State
-from ha.escaping import printable
 from ha.ipc.client import NotConnected
+from ha.lib.escaping import printable
 from ha.rmd.msg import GetWorkers, Workers
 from ha.root import Root, RootError
 

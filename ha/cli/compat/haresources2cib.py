@@ -12,7 +12,7 @@ from ha.cli.conversion import INCOMPLETE, RESOURCE_D, fail, report, script_names
 from ha.client.exit_codes import Exit
 from ha.config.convert.haresources import Surroundings, convert
 from ha.config.convert.model import ConversionError
-from ha.escaping import printable
+from ha.lib.escaping import printable
 
 
 @click.command(context_settings={"help_option_names": ["-h", "--help"]})

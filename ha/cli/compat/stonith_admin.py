@@ -34,9 +34,9 @@ from ha.client.source.cluster_layer import is_corosync, node_ids
 from ha.client.source.durations import DurationError, parse_duration
 from ha.client.source.nodes import node_entries
 from ha.client.source.workers import ask
-from ha.escaping import printable, printable_lines
+from ha.lib.escaping import printable, printable_lines
+from ha.lib.machine import Message
 from ha.lrm.msg import GetMetadata, Metadata
-from ha.machine import Message
 from ha.root import Root, RootError
 from ha.runner.places import AgentPlaces, agent_environment, find, list_agents
 from ha.stonith.io.plugins import list_external

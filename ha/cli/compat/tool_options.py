@@ -13,7 +13,7 @@ from ha.cli.render.result import Result, check_target, emit
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.source.durations import DurationError, parse_duration
-from ha.escaping import printable
+from ha.lib.escaping import printable
 from ha.root import RootError
 
 Main = Callable[..., int]

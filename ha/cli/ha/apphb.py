@@ -14,7 +14,6 @@ from typing import Any, NoReturn
 import click
 import msgspec
 
-from ha import system_calls
 from ha.apphbd.client import Application, Refused
 from ha.apphbd.model.applications import MAX_MS
 from ha.apphbd.msg import ClientEvent, ClientLine, Clients, GetClients, Subscribe
@@ -23,7 +22,8 @@ from ha.cli.ha.conventions import ROOT_HELP, examples
 from ha.cli.render import json_answer, terminal
 from ha.client.exit_codes import Exit
 from ha.ipc.client import Connection, NotConnected, TimedOut
-from ha.machine import Message
+from ha.lib import system_calls
+from ha.lib.machine import Message
 from ha.rmd.io.child import bind_to_parent
 from ha.root import Root, RootError
 

@@ -25,8 +25,8 @@ from ha.cli.ha.conventions import OUTPUT_HELP
 from ha.cli.render import json_answer, terminal
 from ha.cli.render.json_answer import OPTION
 from ha.client.source.cib_choice import require_local_cluster
-from ha.errors import with_remedy
 from ha.ipc.other_cluster import forget_other_cluster
+from ha.lib.errors import with_remedy
 
 _NEGATIVE = re.compile(r"-(\d.*|inf|infinity)", re.IGNORECASE)
 _OTHER_COMMAND = "command"

@@ -28,7 +28,7 @@ from ha.config.convert import node_attributes as from_node_attributes
 from ha.config.convert import older_cib as from_older_cib
 from ha.config.convert import pacemaker as from_pacemaker
 from ha.config.convert.model import Conversion, ConversionError
-from ha.escaping import printable
+from ha.lib.escaping import printable
 from ha.rmd.io.mode import configured_layer, ha_cf_directives
 from ha.root import Root
 

@@ -53,11 +53,11 @@ from ha.heartbeat.model import parse_authkeys
 from ha.heartbeat.model.authkeys import AuthKeysError, render
 from ha.heartbeat.model.ha_cf import HaCf, HaCfError
 from ha.heartbeat.model.ha_cf_parser import parse
+from ha.lib.saved_text import ConfigError, decoded
+from ha.lib.whole_file import read_text
 from ha.node_config import COROSYNC_HA_CF, load
 from ha.rmd.io.mode import cluster_layer, configured_layer
 from ha.root import Root
-from ha.saved_text import ConfigError, decoded
-from ha.whole_file import read_text
 
 _ADD_TO_COROSYNC = (
     "run `ha cluster add-node NAME=ADDRESS` on a node of the cluster. Without ssh, list the new node in corosync.conf "

@@ -16,10 +16,10 @@ from ha.cli.render import json_answer, terminal
 from ha.client import log as client
 from ha.client.source.log_lines import LogLine
 from ha.ipc.links import GATEWAYD, WORKERS
-from ha.log_events import fields_of
+from ha.lib.log_events import fields_of
+from ha.lib.machine import Level
 from ha.logd.model import stamp
 from ha.logd.msg import Levels
-from ha.machine import Level
 from ha.root import Root
 
 DEFAULT_LINES = 100

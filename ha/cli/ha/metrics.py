@@ -7,7 +7,6 @@ from pathlib import Path
 
 import click
 
-from ha import whole_file
 from ha.cli.ha.conventions import ROOT_HELP, examples
 from ha.cli.ha.failure import exit_on_error
 from ha.cli.render import json_answer, terminal
@@ -15,6 +14,7 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.metrics.exposition import FORMATS, render
 from ha.client.metrics.reading import read_metrics
+from ha.lib import whole_file
 from ha.root import Root
 
 FILE_MODE = 0o644

@@ -14,8 +14,8 @@ from ha.cli.ha.conventions import examples, output_option
 from ha.cli.render import json_answer, terminal
 from ha.client import configuration
 from ha.client.errors import ClientError
-from ha.escaping import printable_lines
 from ha.heartbeat.model.ha_cf import PROFILES, Profile
+from ha.lib.escaping import printable_lines
 from ha.mgmtd.service import require_libraries
 from ha.playground import cluster, control, layout, web
 from ha.playground.layout import PlaygroundError

@@ -12,7 +12,7 @@ from ha.cli.render import terminal
 from ha.cli.report.making import Wanted, make
 from ha.client.exit_codes import Exit
 from ha.client.source.durations import DurationError, parse_duration
-from ha.errors import remedy_of
+from ha.lib.errors import remedy_of
 from ha.playground.layout import PlaygroundError, load
 from ha.root import Root, RootError
 

@@ -17,7 +17,7 @@ from ha.cli.ha.failure import exit_on_error
 from ha.cli.render import json_answer, terminal
 from ha.client.exit_codes import Exit
 from ha.client.source.delayed_writes import noting_delayed_writes
-from ha.errors import remedy_of
+from ha.lib.errors import remedy_of
 
 
 def _remedy(error: click.ClickException) -> str:

@@ -9,7 +9,7 @@ from ha.cli.ha.conventions import examples, root_option
 from ha.cli.render import json_answer, terminal
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.directives import ConfigError
+from ha.lib.directives import ConfigError
 from ha.mgmtd.security.certificates import DEFAULT_DAYS, MAX_DAYS, create_certificate
 from ha.mgmtd.settings import read_settings
 from ha.root import Root

@@ -3,7 +3,7 @@
 
 import sys
 
-from ha.escaping import printable_columns
+from ha.lib.escaping import printable_columns
 
 
 def echo(line: str, *, err: bool = False) -> None:

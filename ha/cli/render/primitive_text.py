@@ -10,7 +10,7 @@ from ha.cib.language.node_names import is_same_node
 from ha.cib.language.values import integer, is_true
 from ha.cli.render.status_style import EVERYTHING, Style
 from ha.client.exit_codes import words
-from ha.escaping import printable
+from ha.lib.escaping import printable
 from ha.pe.core.kinds.clone import Clone
 from ha.pe.core.status.history_facts import masks_probe_failure
 from ha.pe.model.cluster import Node, Resource

@@ -9,7 +9,7 @@ from functools import cmp_to_key
 from ha.cib.language.values import compare_names
 from ha.cli.render.primitive_text import code_words, failed_probe, is_internal, primitive_text
 from ha.cli.render.status_style import EVERYTHING, Style, is_listed, replica_parts
-from ha.escaping import printable
+from ha.lib.escaping import printable
 from ha.pe.core.configuration.resources import is_disabled
 from ha.pe.core.instances.replicas import Replica
 from ha.pe.core.kinds.bundle import Bundle

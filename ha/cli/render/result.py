@@ -16,7 +16,7 @@ from ha import __version__
 from ha.cib.language.xml_text import as_xml
 from ha.cli.render.xml_result import XmlResult
 from ha.client.exit_codes import Exit
-from ha.escaping import printable_lines
+from ha.lib.escaping import printable_lines
 
 Item = tuple[str, Mapping[str, str]] | etree._Element
 """An element of the XML result, either as (tag, attributes) or already built."""

@@ -14,7 +14,7 @@ from collections.abc import Iterator, Sequence
 from msgspec import Struct
 
 from ha.cli.render.terminal import Part, Style, Styled, text_width
-from ha.escaping import printable
+from ha.lib.escaping import printable
 
 _CODES: dict[Style, str] = {"plain": "", "good": "32", "warning": "33", "bad": "1;31", "dim": "2", "bold": "1"}
 _GAP = 2

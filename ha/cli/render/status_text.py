@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 from ha.cli.render.resource_text import resource_lines
 from ha.cli.render.status_style import EVERYTHING, Style, is_listed, parts_of
-from ha.escaping import printable
+from ha.lib.escaping import printable
 from ha.pe.core.configuration.resources import is_disabled
 from ha.pe.core.placement.health import health_grade
 from ha.pe.model.cluster import Cluster, Node, Resource

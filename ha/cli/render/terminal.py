@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Literal, TextIO
 import msgspec
 
 from ha.cli.render import json_answer
-from ha.escaping import printable, printable_lines
+from ha.lib.escaping import printable, printable_lines
 
 if TYPE_CHECKING:
     from rich.console import Console

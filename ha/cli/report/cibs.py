@@ -21,7 +21,17 @@ from ha.cib.language.saved_xml import to_utf8
 from ha.cib.language.web_tokens import token_entries
 from ha.cli.report.digests import Digests
 from ha.client.secrets.masked_cib import FREE_TEXTS, name_of, object_names
-from ha.masking import ACCOUNT_NAME, MASK, STORED, is_counter, is_secret_name, mask, mask_value, occurring, secrets_in
+from ha.lib.masking import (
+    ACCOUNT_NAME,
+    MASK,
+    STORED,
+    is_counter,
+    is_secret_name,
+    mask,
+    mask_value,
+    occurring,
+    secrets_in,
+)
 
 
 def parsed(cib: bytes) -> Element | None:

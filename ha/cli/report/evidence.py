@@ -34,15 +34,15 @@ from ha.client.source.cluster_layer import is_corosync, read_ring
 from ha.client.source.log_lines import own_logs
 from ha.client.source.report_archive import Evidence
 from ha.client.status.reading import live_status
-from ha.directives import ConfigError, decoded_with_raw_bytes
 from ha.ipc.restrictions import are_files_closed
-from ha.masking import mask
+from ha.lib.directives import ConfigError, decoded_with_raw_bytes
+from ha.lib.masking import mask
+from ha.lib.whole_file import exists
 from ha.pe.io.saved_inputs import folder_of, newest_first
 from ha.pe.model.document import CibError
 from ha.pe.view import view_of
 from ha.root import Root, RootError
 from ha.runner.secrets import SecretError, all_secrets
-from ha.whole_file import exists
 
 MAX_LOG_BYTES = 8 * 1024 * 1024
 """Only this much of the end of each log is included. The manifest notes the truncation."""

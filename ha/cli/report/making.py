@@ -22,9 +22,9 @@ from ha.client.exit_codes import Exit
 from ha.client.process.remote_shell import run_on
 from ha.client.source.member_evidence import evidence_of_members
 from ha.client.source.report_archive import ArchiveError, Evidence, read_archive, write_archive, write_folder
-from ha.errors import with_remedy
-from ha.escaping import printable
 from ha.ipc.client import NotConnected
+from ha.lib.errors import with_remedy
+from ha.lib.escaping import printable
 from ha.root import Root
 
 GZIP_MAGIC = b"\x1f\x8b\x08"

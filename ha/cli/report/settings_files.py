@@ -6,7 +6,7 @@ from __future__ import annotations
 import re
 
 from ha.heartbeat.model.tie_breaker import OPTIONS
-from ha.masking import MASK, mask, secrets_in
+from ha.lib.masking import MASK, mask, secrets_in
 
 ADDRESS = re.compile(r"[0-9.]+|[0-9a-fA-F:]*:[0-9a-fA-F:]*")
 DEVICE = re.compile(r"(?P<head>[#\s]*stonith_host\s+\S+\s+\S+)(?P<given>.*)", re.IGNORECASE)

@@ -24,8 +24,8 @@ from ha.client.source.names import unknown_name
 from ha.config.alert_addresses import address_fault
 from ha.config.alert_parameters import DEFAULT_FORMAT, FORMAT, webhook_fault
 from ha.crm.model.alerts import read_alerts
+from ha.lib.masking import RECIPIENT, STORED, is_secret_name, mask, mask_value
 from ha.lrm.model.alerts import SHIPPED_NAMES, SHIPPED_PATHS, STORED_WEBHOOK
-from ha.masking import RECIPIENT, STORED, is_secret_name, mask, mask_value
 from ha.root import Root
 
 

@@ -7,7 +7,6 @@ from collections.abc import Collection, Iterator, Sequence
 
 from msgspec import Struct
 
-from ha import log_events as logged
 from ha.cib.language.node_names import node_key
 from ha.client.alerts.model import Case, Cause
 from ha.client.problems import Problem
@@ -15,6 +14,7 @@ from ha.client.status.model import Status
 from ha.client.timeline.causality import CALM_MARGIN_MS
 from ha.client.timeline.events import Event
 from ha.client.timeline.incidents import Entry, Incident
+from ha.lib import log_events as logged
 from ha.pe.core.status.failcounts import base_name
 
 MAX_TRACKED = 200

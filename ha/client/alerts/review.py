@@ -27,9 +27,9 @@ from ha.client.source import attributes, shared_records
 from ha.client.source.log_lines import own_logs, read_log
 from ha.client.status.reading import read_status
 from ha.client.timeline.incidents import Incident, incidents_in
-from ha.directives import ConfigError
 from ha.ipc.client import Connection, NotConnected
-from ha.machine import Level
+from ha.lib.directives import ConfigError
+from ha.lib.machine import Level
 from ha.root import Root
 
 PROGRAM = "alerts"

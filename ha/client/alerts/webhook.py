@@ -21,7 +21,7 @@ from ha.client.alerts.formats import Request, requests_for
 from ha.client.alerts.model import DeliveryError, Notice, Refused
 from ha.config.alert_addresses import webhook_url
 from ha.config.alert_parameters import proxy_fault, webhook_fault
-from ha.tls_client import verifying_context
+from ha.lib.tls_client import verifying_context
 
 _TEMPORARY = (407, 408, 425, 429)
 """The codes below 500 after which the same request may succeed."""

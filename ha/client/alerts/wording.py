@@ -15,8 +15,8 @@ from ha.client.alerts.model import Case, Cause, Notice, State
 from ha.client.problems import Problem, error
 from ha.client.timeline.incidents import Incident
 from ha.config.name_lists import listed
-from ha.escaping import printable
-from ha.masking import mask
+from ha.lib.escaping import printable
+from ha.lib.masking import mask
 
 MAX_IN_TITLE = 3
 MAX_PROBLEMS = 6

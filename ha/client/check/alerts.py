@@ -15,8 +15,8 @@ from ha.client.source.member_reports import member_reports
 from ha.config.alert_parameters import BEFORE_FORMATS, DEFAULT_FORMAT, format_of
 from ha.config.name_lists import listed
 from ha.crm.model.alerts import AlertAgent, read_alerts, sample_call
+from ha.lib.masking import MASK
 from ha.lrm.model.alerts import SHIPPED_PATHS, stored_secrets
-from ha.masking import MASK
 from ha.root import Root
 from ha.runner import secrets
 from ha.runner.places import agent_environment

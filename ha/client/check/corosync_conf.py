@@ -17,9 +17,9 @@ from ha.corosync.model import votequorum
 from ha.corosync.model.conf import COMMENT_RULE, CorosyncConfError, has_trailing_comment
 from ha.corosync.model.keys import crypto_of, node_prefixes
 from ha.corosync.model.settings import Settings
-from ha.crypto import fips
 from ha.heartbeat.model.directives import is_node_name
 from ha.heartbeat.model.ha_cf import HaCf, HaCfError
+from ha.lib.crypto import fips
 from ha.node_config import check_membership
 from ha.root import Root
 

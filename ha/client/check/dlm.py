@@ -19,12 +19,12 @@ from ha.client.source.dlm import (
     fence_programs,
     own_program,
 )
+from ha.lib.saved_text import ConfigError
+from ha.lib.whole_file import config_text
 from ha.pe.model.cluster import Cluster, Resource
 from ha.rmd.io import gateway
 from ha.root import Root
 from ha.runner.places import SYSTEM_PATH
-from ha.saved_text import ConfigError
-from ha.whole_file import config_text
 
 _DAEMON = "dlm_controld"
 _HANG = "when a node is lost, GFS2 and shared LVM hang"

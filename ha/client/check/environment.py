@@ -16,15 +16,15 @@ from msgspec import Struct
 from ha.cib.language.values import integer
 from ha.client.problems import Problem, error, warning
 from ha.crm.model.start_state import STANDBY_VALUES
-from ha.directives import FALSE_WORDS
-from ha.environment.files import NodeEnvironment, is_reserved, own_file, read_environment
-from ha.environment.settings import ACTION_LIMIT, KEY_LOCATION, START_STATE, TLS_PRIORITIES
-from ha.environment.syntax import Assignment
+from ha.lib.directives import FALSE_WORDS
+from ha.lib.environment.files import NodeEnvironment, is_reserved, own_file, read_environment
+from ha.lib.environment.settings import ACTION_LIMIT, KEY_LOCATION, START_STATE, TLS_PRIORITIES
+from ha.lib.environment.syntax import Assignment
+from ha.lib.saved_text import ConfigError
+from ha.lib.ssh import SSH_VARIABLE, USER_VARIABLE, is_user_name, shell_words
+from ha.lib.whole_file import config_text
 from ha.rmd.io.mode import haresources_mode
 from ha.root import Root
-from ha.saved_text import ConfigError
-from ha.ssh import SSH_VARIABLE, USER_VARIABLE, is_user_name, shell_words
-from ha.whole_file import config_text
 
 SYSTEMD_FILES = ("system/pacemaker.service.d/*.conf", "system/heartbeat.service.d/*.conf", "system.conf",
                  "system.conf.d/*.conf")  # fmt: skip

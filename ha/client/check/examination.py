@@ -36,8 +36,8 @@ from ha.client.source.cluster_layer import is_corosync
 from ha.client.source.optional import cib_errors
 from ha.config.agents import Catalog, installed_catalog, unattended_catalog
 from ha.config.watchdog_findings import watchdog_concerns
-from ha.errors import with_remedy
 from ha.heartbeat.model.ha_cf import HaCf, HaCfError
+from ha.lib.errors import with_remedy
 from ha.pe.io.collector import paused_collector
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.document import CibError

@@ -7,7 +7,7 @@ import sys
 from collections.abc import Iterator
 
 from ha.client.problems import Problem, warning
-from ha.crypto import checksum, fips
+from ha.lib.crypto import checksum, fips
 from ha.root import Root
 
 

@@ -10,9 +10,9 @@ from pathlib import Path
 
 import msgspec
 
-from ha import whole_file
 from ha.client.problems import Problem, Severity, problem, told_apart, warning
 from ha.client.source.cluster_layer import is_corosync
+from ha.lib import whole_file
 from ha.root import Root
 
 

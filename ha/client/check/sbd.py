@@ -12,9 +12,9 @@ from ha.client.fence_state.sbd_slots import wrong_slots
 from ha.client.problems import Problem, Severity, error, problem, warning
 from ha.client.source import optional
 from ha.client.source.cib_choice import chosen_file
+from ha.lib.saved_text import ConfigError
+from ha.lib.sbd.settings import SbdSettings, read_sbd_settings, refuse_shared_watchdog
 from ha.root import Root
-from ha.saved_text import ConfigError
-from ha.sbd.settings import SbdSettings, read_sbd_settings, refuse_shared_watchdog
 from ha.stonith.io.sbd import msgwait_s
 from ha.stonith.model.configuration import Configuration, ConfigurationError, parse_configuration
 from ha.stonith.model.sbd import disks_of, remedy, sbd_devices

@@ -20,7 +20,7 @@ from ha.client.check.boot import Boot, read_boot
 from ha.client.check.fence_traps import PROGRAMS
 from ha.client.problems import Problem
 from ha.client.source import shared_records
-from ha.masking import mask
+from ha.lib.masking import mask
 from ha.pe.model.cluster import Cluster
 from ha.pe.possible_nodes import possible_nodes
 from ha.pe.view import primitives

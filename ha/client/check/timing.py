@@ -16,12 +16,12 @@ from ha.cib.model.resource_tree import inline_references
 from ha.cib.model.stop_chain import largest_minority, longest_stop_chain_ms
 from ha.client.problems import Problem, error, problem
 from ha.config.timing_conditions import Timing, breaches
-from ha.directives import ConfigError
 from ha.heartbeat.model.ha_cf import HaCf
+from ha.lib.directives import ConfigError
+from ha.lib.whole_file import config_text
 from ha.pe.model.cluster import Cluster
 from ha.rmd.io.configuration import read_settings as read_rmd_settings
 from ha.root import Root
-from ha.whole_file import config_text
 
 NODE_SETTINGS = ("leave_timeout_ms", "watchdog_device", "watchdog_timeout_ms")
 """These may differ between nodes. A breach of another setting is the whole cluster's."""

@@ -14,8 +14,8 @@ from ha.client.source.cib_choice import chosen_file
 from ha.corosync.io import conf
 from ha.crm.model import two_nodes
 from ha.crm.model.priorities import priorities
-from ha.directives import ConfigError
 from ha.heartbeat.model.ha_cf import HaCf, HaCfError
+from ha.lib.directives import ConfigError
 from ha.pe.model.cluster import Cluster
 from ha.root import Root
 from ha.stonith.model.configuration import ConfigurationError

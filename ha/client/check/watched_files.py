@@ -9,7 +9,7 @@ import zlib
 from ha.client.source import dlm
 from ha.client.source.command_names import ANCHOR, DAEMON_FOLDER, OTHER_FOLDERS, SBIN
 from ha.config.agent_files import UNIT_DIRECTORIES
-from ha.environment.files import OWN_FILES, PACEMAKER_FILES, SBD_FILES
+from ha.lib.environment.files import OWN_FILES, PACEMAKER_FILES, SBD_FILES
 from ha.root import Root
 from ha.runner.places import AgentPlaces
 

@@ -17,7 +17,7 @@ from ha.client.editing.operations import Operations, interval_of, pairs_named, r
 from ha.client.editing.values import META
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.errors import Error
+from ha.lib.errors import Error
 from ha.pe.model.cluster import Node, Resource
 from ha.pe.model.operation_rules import DEFAULT_ON_FAIL, ON_FAIL_WHEN_ENABLED, TRIAL, guard_on_fail, has_guard
 from ha.pe.view import disabled, primitives, running_nodes, view_of

@@ -18,7 +18,7 @@ from ha.cib.language.node_names import node_key
 from ha.client.fence_state.device_evidence import DeviceEvidence
 from ha.client.problems import Problem, error
 from ha.crm.model.self_fencing import wait_of
-from ha.machine import Outbox
+from ha.lib.machine import Outbox
 from ha.stonith.core.plan import Step, attempt_limit_ms, executors, fencing_ends_machine, make_plan, step_timeout_ms
 from ha.stonith.core.registry import NO_REMOTE_WATCHDOG, Registry
 from ha.stonith.core.sbd_reports import SbdReports

@@ -17,7 +17,7 @@ from ha.client.forecast.stored import Forecast
 from ha.client.forecast.wording import service_of, warnings_of
 from ha.client.problems import Problem
 from ha.config.name_lists import listed
-from ha.masking import mask
+from ha.lib.masking import mask
 from ha.pe.model.cluster import Cluster
 
 MAX_REASONS = 3

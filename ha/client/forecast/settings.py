@@ -16,8 +16,8 @@ from ha.client.source.optional import try_ask
 from ha.config.timing_conditions import Timing
 from ha.corosync.io import conf
 from ha.crm.model import two_nodes
-from ha.directives import ConfigError
 from ha.heartbeat.model.ha_cf import HaCf, HaCfError
+from ha.lib.directives import ConfigError
 from ha.pe.model.cluster import Cluster
 from ha.root import Root
 from ha.stonith.model.execution import FenceMetadata

@@ -14,8 +14,8 @@ from ha.crm.msg import GetState, State
 from ha.haresources.msg import GetHolding, Holding
 from ha.heartbeat.msg import GetNodes, Nodes
 from ha.ipc.client import Connection, Gone, NotConnected, TimedOut
+from ha.lib.machine import Message
 from ha.lrm.msg import Activities, GetActivities
-from ha.machine import Message
 from ha.rmd.io.mode import haresources_mode
 from ha.root import Root
 

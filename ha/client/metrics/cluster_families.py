@@ -16,7 +16,7 @@ from ha.cib.language.element import children
 from ha.cib.language.scores import INFINITY
 from ha.client.metrics.family import Family, single_value
 from ha.client.source.operation_history import histories_of, resource_entries, states_online
-from ha.masking import is_counter, mask_value
+from ha.lib.masking import is_counter, mask_value
 from ha.pe.model.cluster import Cluster, Resource
 from ha.pe.view import agent_name, is_in_maintenance, is_shown, is_there, primitives, role_text
 

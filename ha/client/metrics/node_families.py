@@ -22,7 +22,7 @@ from ha.haresources.msg import GetHolding, Holding
 from ha.heartbeat.msg import GetNodes, Nodes
 from ha.ipc.client import Connection, NotConnected
 from ha.ipc.links import ACCEPTS_PROGRAMS, WORKERS
-from ha.machine import Message
+from ha.lib.machine import Message
 from ha.rmd.msg import GetWorkers, Workers
 from ha.root import Root
 from ha.stonith.msg import FenceHistory, GetFenceHistory

@@ -16,8 +16,8 @@ from ha.client.metrics.family import Family, single_value
 from ha.client.source.cluster_layer import is_corosync, read_ring
 from ha.client.source.log_lines import own_logs
 from ha.client.status.reading import read_status, status_of_view
-from ha.directives import ConfigError
 from ha.ipc.links import WITHOUT_CRM
+from ha.lib.directives import ConfigError
 from ha.pe.model.document import CibError
 from ha.pe.view import view_of
 from ha.rmd.io.mode import haresources_mode

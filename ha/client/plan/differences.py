@@ -15,8 +15,8 @@ from ha.cib.model.document import attributes_of
 from ha.cib.model.edit import PASSING_ATTRIBUTES
 from ha.client.plan.model import Difference
 from ha.client.secrets.declared import declared_secrets
+from ha.lib.masking import MASK, RECIPIENT, STORED, mask_value, secrets_in
 from ha.lrm.model.alerts import NO_EVENTS, SHIPPED_NAMES
-from ha.masking import MASK, RECIPIENT, STORED, mask_value, secrets_in
 from ha.root import Root
 
 RESOURCE_KINDS = {

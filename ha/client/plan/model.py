@@ -13,7 +13,7 @@ import msgspec
 from ha.cib.language.checks import Check
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.saved_text import ConfigError, decoded
+from ha.lib.saved_text import ConfigError, decoded
 
 MAX_PLAN_BYTES = 64 * 1024 * 1024
 """The size limit of a plan file. It is that of a CIB, since a plan may replace the whole configuration."""

@@ -6,8 +6,8 @@ from __future__ import annotations
 import time
 
 from ha.ipc.journal import Journal
-from ha.log_events import LogEvent
-from ha.machine import Level
+from ha.lib.log_events import LogEvent
+from ha.lib.machine import Level
 from ha.root import Root
 
 

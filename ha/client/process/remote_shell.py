@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Runs commands as root on other nodes, in the way that ha.ssh prescribes."""
+"""Runs commands as root on other nodes, in the way that ha.lib.ssh prescribes."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from pathlib import Path
 from ha.apphbd.model import PLAYGROUND_MARKER
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.lib.ssh import NO_PROMPTS, Login, LoginError
 from ha.root import Root
-from ha.ssh import NO_PROMPTS, Login, LoginError
 
 TIMEOUT_S = 60
 

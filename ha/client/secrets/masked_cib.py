@@ -21,7 +21,7 @@ from ha.config.agents import Catalog
 from ha.config.form.merging import Merged, merge
 from ha.config.form.mistakes import MAX_MISTAKES, FormError, Mistake, Place
 from ha.config.form.reading import Form, Node
-from ha.masking import MASK, RECIPIENT, STORED, is_secret_name, mask_value, occurring, secrets_in
+from ha.lib.masking import MASK, RECIPIENT, STORED, is_secret_name, mask_value, occurring, secrets_in
 
 FREE_TEXTS = ("value", "description", "options", "run-command")
 """The attributes of a configuration that may hold a secret."""

@@ -9,7 +9,7 @@ from ha.attrd.msg import Attribute, Attributes, AwaitAttribute, QueryAttributes,
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
 from ha.ipc.client import Connection, Gone, NotConnected
-from ha.machine import Message
+from ha.lib.machine import Message
 
 
 def name_pattern(text: str) -> re.Pattern[str]:

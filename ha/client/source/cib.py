@@ -24,7 +24,7 @@ from ha.client.source.delayed_writes import report_delayed_write
 from ha.client.source.file import CibFile
 from ha.ipc.client import Connection, NotConnected, TimedOut, listens
 from ha.ipc.limits import CONNECT_TIMEOUT_MS
-from ha.machine import Message
+from ha.lib.machine import Message
 from ha.root import Root
 
 DEFAULT_TIMEOUT_MS = 30_000

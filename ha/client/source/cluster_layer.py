@@ -13,9 +13,9 @@ from ha.client.exit_codes import Exit
 from ha.client.source.workers import ASK_TIMEOUT_MS, ask
 from ha.heartbeat.model.ha_cf import HaCf, HaCfError
 from ha.heartbeat.msg import GetNodes, Nodes
+from ha.lib.saved_text import ConfigError
 from ha.rmd.io.mode import cluster_layer
 from ha.root import Root
-from ha.saved_text import ConfigError
 
 CHANGING_KEYS = (
     "the keys belong to corosync, and authkeys is not used. ",

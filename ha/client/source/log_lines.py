@@ -11,8 +11,8 @@ from typing import Any, BinaryIO
 
 import msgspec
 
-from ha.escaping import printable
-from ha.log_events import LogEvent, event_of
+from ha.lib.escaping import printable
+from ha.lib.log_events import LogEvent, event_of
 from ha.logd.io.settings import read_settings
 from ha.logd.model import EVENT_SEPARATOR
 from ha.root import Root

@@ -7,7 +7,7 @@ from typing import TypeVar
 
 from ha.cib.msg import GetStorage, Storage
 from ha.client.source.workers import ask_if_running
-from ha.machine import Message
+from ha.lib.machine import Message
 from ha.root import Root
 from ha.stonith.msg import FencingStatus, GetFencingStatus
 

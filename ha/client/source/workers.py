@@ -12,7 +12,7 @@ from ha.client.exit_codes import Exit
 from ha.client.source.cib_choice import chosen_file
 from ha.ipc.client import Connection, NotConnected, TimedOut
 from ha.ipc.limits import CONNECT_TIMEOUT_MS
-from ha.machine import Message
+from ha.lib.machine import Message
 from ha.root import Root
 
 ASK_TIMEOUT_MS = 10_000

@@ -15,8 +15,8 @@ from ha.client.status.model import Finding
 from ha.client.status.observations import Observations
 from ha.config.validation.alerts import alert_findings
 from ha.crm.model.alerts import AlertAgent, read_alerts, sample_call
+from ha.lib.masking import RECIPIENT, STORED, mask, mask_value
 from ha.lrm.model.alerts import settings_of
-from ha.masking import RECIPIENT, STORED, mask, mask_value
 from ha.pe.model.cluster import Cluster
 
 UNCHECKED = "the deliveries of alerts were not checked, because attrd has not answered"

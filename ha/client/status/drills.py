@@ -21,7 +21,7 @@ from ha.client.source import shared_records
 from ha.client.source.member_reports import MemberReport
 from ha.client.source.optional import ANSWER_TIMEOUT_MS
 from ha.client.status.model import Finding
-from ha.masking import mask_value
+from ha.lib.masking import mask_value
 from ha.pe import view
 from ha.pe.model.cluster import Cluster, Node, Resource
 from ha.pe.model.roles import Role, parse_role

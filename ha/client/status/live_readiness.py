@@ -14,7 +14,7 @@ from ha.client.status.observations import Observations
 from ha.client.status.votes import vote_problems
 from ha.config.name_lists import listed
 from ha.crm.msg import NodeReport
-from ha.masking import mask
+from ha.lib.masking import mask
 from ha.pe.core.status.failcounts import base_name
 from ha.pe.model.cluster import Cluster
 

@@ -10,9 +10,9 @@ from lxml import etree
 from ha.cib.model.stop_chain import stop_order
 from ha.client.problems import Problem, error
 from ha.client.status.resources import unmanaged_problem
+from ha.lib.reachability import reachable
 from ha.pe.model.cluster import Cluster, Node, Resource
 from ha.pe.view import is_there, primitives
-from ha.reachability import reachable
 
 
 def shutdown_problems(cluster: Cluster) -> Iterator[Problem]:

@@ -27,7 +27,7 @@ from typing import TypeAlias
 from msgspec import Struct
 
 from ha.client.timeline.events import CAUSAL_RANK, Event, Kind
-from ha.log_events import ViewAgreed
+from ha.lib.log_events import ViewAgreed
 
 SHOWN_SKEW_MS = 20
 """The least clock skew that is reported. A smaller difference may be a delay in logging."""

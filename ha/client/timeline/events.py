@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The events of `ha.log_events` that matter for an incident, each with its kind, its subject and its source."""
+"""The events of `ha.lib.log_events` that matter for an incident, each with its kind, its subject and its source."""
 
 from __future__ import annotations
 
@@ -8,10 +8,10 @@ from typing import Literal, TypeAlias
 
 from msgspec import Struct
 
-from ha import log_events as logged
 from ha.client.source.log_lines import LogLine
 from ha.client.timeline.release_0_1 import WorkerReplaced, with_events
-from ha.log_events import LogEvent
+from ha.lib import log_events as logged
+from ha.lib.log_events import LogEvent
 from ha.rmd.model import MGMTD
 
 Kind: TypeAlias = Literal[

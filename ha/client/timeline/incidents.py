@@ -11,12 +11,12 @@ from collections.abc import Iterable
 
 from msgspec import Struct
 
-from ha import log_events as logged
 from ha.client.source.log_lines import LogLine
 from ha.client.timeline.causality import CALM_MARGIN_MS, CLOCKS_APART_MS, Skew, in_order, skews_shown_by
 from ha.client.timeline.events import Event, Kind, recognise
 from ha.client.timeline.outage import Outage, outage_of
 from ha.client.timeline.outcome import Outcome, Phases, lost_nodes, outcome_of, phases_of
+from ha.lib import log_events as logged
 
 MAX_EVENTS = 50_000
 """If the logs have more events than this, only the newest are used."""

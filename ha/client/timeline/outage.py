@@ -20,10 +20,10 @@ from typing import Literal, TypeAlias
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ha import log_events as logged
 from ha.client.timeline.causality import CALM_MARGIN_MS, CLOCKS_APART_MS, Skew
 from ha.client.timeline.events import Event, Kind
 from ha.client.timeline.outcome import leading_phases, lost_nodes, outcome_of
+from ha.lib import log_events as logged
 
 Activity: TypeAlias = Literal["fencing", "detection", "membership", "starting", "stopping", "scheduling", "waiting"]
 PRECEDENCE: tuple[Activity, ...] = ("fencing", "detection", "membership", "starting", "stopping", "scheduling")

@@ -14,8 +14,8 @@ from typing import Literal, TypeAlias
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ha import log_events as logged
 from ha.client.timeline.events import Event, Kind
+from ha.lib import log_events as logged
 
 State: TypeAlias = Literal["recovered", "not-recovered", "unknown"]
 

@@ -11,9 +11,9 @@ from collections.abc import Callable, Sequence
 
 from msgspec.structs import replace
 
-from ha import log_events as logged
 from ha.client.source.log_lines import LogLine
-from ha.log_events import LogEvent
+from ha.lib import log_events as logged
+from ha.lib.log_events import LogEvent
 
 _Match = re.Match[str]
 

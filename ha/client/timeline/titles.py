@@ -5,10 +5,10 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 
-from ha import log_events as logged
 from ha.client.timeline.events import Event
 from ha.client.timeline.incidents import Incident
 from ha.client.timeline.release_0_1 import WorkerReplaced
+from ha.lib import log_events as logged
 
 
 def title_of(incident: Incident) -> str:

@@ -22,7 +22,7 @@ from ha.client.proposals import enumerate_names
 from ha.client.trial import settings
 from ha.client.trial.settings import Lock, Setup
 from ha.config.form.export import configuration_of
-from ha.errors import with_remedy
+from ha.lib.errors import with_remedy
 from ha.pe import view
 from ha.pe.core.configuration.operations import is_fencing_class
 from ha.pe.explain.account import node_account

@@ -16,12 +16,12 @@ from ha.cib.language.node_names import node_key
 from ha.config.convert.model import Conversion, ConversionError, Remarks
 from ha.corosync.model.conf import CorosyncConfError, Section, Setting, parse_leniently
 from ha.corosync.model.keys import DEFAULT_COEFFICIENT_MS, DEFAULT_TOKEN_MS, is_address, token_in_effect_ms
-from ha.directives import Directive
-from ha.errors import Error
-from ha.escaping import printable
 from ha.heartbeat.model.directives import REPLACED_ON_COROSYNC, is_node_name
 from ha.heartbeat.model.ha_cf import MAX_NAME_LENGTH, MAX_NODES, HaCfError
 from ha.heartbeat.model.ha_cf_parser import parse as parse_ha_cf
+from ha.lib.directives import Directive
+from ha.lib.errors import Error
+from ha.lib.escaping import printable
 
 DEFAULT_PORT = 5405
 MAX_RINGS = 8

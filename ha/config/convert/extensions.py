@@ -16,9 +16,9 @@ from ha.cib.language.required_links import REQUIRES_LINK
 from ha.cib.language.values import boolean
 from ha.config.alert_parameters import FORMAT, FORMATS
 from ha.config.convert.model import Remarks
+from ha.lib.masking import STORED
 from ha.lrm.model.alerts import SHIPPED_NAMES
 from ha.lrm.model.limits import LIMITS
-from ha.masking import STORED
 from ha.stonith.model.configuration import DETECT_POWER_OFF
 
 OUR_OPTIONS: Mapping[Option[Any], str] = {

@@ -9,7 +9,7 @@ from lxml import etree
 from msgspec import Struct
 
 from ha.cib.language.parse import line_of
-from ha.errors import Mistakes
+from ha.lib.errors import Mistakes
 
 Weight: TypeAlias = Literal["lost", "changed"]
 """"lost": the result lacks the setting and its effect. "changed": it has another form, or should be reviewed."""

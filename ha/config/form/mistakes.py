@@ -8,9 +8,9 @@ from collections.abc import Iterable
 from msgspec import Struct
 
 from ha.config.spelling import did_you_mean, nearest
-from ha.errors import with_remedy
-from ha.escaping import printable
-from ha.saved_text import ConfigError
+from ha.lib.errors import with_remedy
+from ha.lib.escaping import printable
+from ha.lib.saved_text import ConfigError
 
 MAX_MISTAKES = 20
 """Reading a file stops after this many mistakes."""

@@ -21,7 +21,7 @@ from ruamel.yaml.scanner import Scanner, ScannerError
 
 from ha.cib.language.characters import NOT_XML, name_of
 from ha.config.form.mistakes import FormError, Mistake, Place, quoted
-from ha.saved_text import ConfigError, decoded
+from ha.lib.saved_text import ConfigError, decoded
 
 MAX_FORM_BYTES = 4 * 1024 * 1024
 """The size limit of a YAML file. An export of 1,000 resources has about 0.3 MB."""

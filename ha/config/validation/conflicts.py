@@ -18,8 +18,8 @@ from ha.config.validation.finding import Finding
 from ha.config.validation.parameter_values import address_parameter, parse_address
 from ha.config.validation.parameters import PARAMETERS
 from ha.config.validation.tree import Tree, label
+from ha.lib.masking import mask_value
 from ha.lrm.model.units import resource_name
-from ha.masking import mask_value
 from ha.runner.secrets import MAGIC
 
 _SERVICE_CLASSES = ("systemd", "service", "lsb")

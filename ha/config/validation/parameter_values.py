@@ -18,7 +18,7 @@ from ha.config.validation.characters import hidden_characters
 from ha.config.validation.finding import Finding
 from ha.config.validation.parameters import PARAMETERS
 from ha.config.validation.tree import Pair, Tree, label
-from ha.masking import is_secret_name
+from ha.lib.masking import is_secret_name
 from ha.runner.secrets import MAGIC
 
 ADDRESS_PARAMETERS = {"IPaddr": "ip", "IPaddr2": "ip", "IPv6addr": "ipv6addr"}

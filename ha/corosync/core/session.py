@@ -42,7 +42,7 @@ from ha.corosync.model.api import (
 )
 from ha.corosync.model.settings import Settings
 from ha.heartbeat.core.throttle import Throttle
-from ha.machine import Event, Execute, Finished, Fired, Outbox
+from ha.lib.machine import Event, Execute, Finished, Fired, Outbox
 
 PREFIX = "session."
 CONNECT, LISTEN, SEND = f"{PREFIX}connect", f"{PREFIX}listen", f"{PREFIX}send"

@@ -16,13 +16,13 @@ import time
 from contextlib import closing
 from ctypes import byref
 
-from ha import whole_file
 from ha.corosync.io import saved_settings
 from ha.corosync.io.cmap import Cmap, local_node_id
 from ha.corosync.io.libraries import CFG, CorosyncError, Handle, NotRunning, call_within
 from ha.corosync.io.naming import Naming
 from ha.corosync.io.structures import CfgCallbacks
 from ha.corosync.model.settings import Settings
+from ha.lib import whole_file
 from ha.root import Root
 
 WORKERS_USER = "hacluster"

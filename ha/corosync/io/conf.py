@@ -17,9 +17,9 @@ from ha.corosync.model.keys import InvalidKey, Keys, node_prefixes, settings_of
 from ha.corosync.model.local_node import local_entry
 from ha.corosync.model.names import with_names
 from ha.corosync.model.settings import Node, Settings
-from ha.errors import Error
+from ha.lib.errors import Error
+from ha.lib.saved_text import ConfigError, decoded_with_raw_bytes
 from ha.root import Root
-from ha.saved_text import ConfigError, decoded_with_raw_bytes
 
 _EXAMPLE = {"totem.cluster_name": "debian", "nodelist.node.0.name": "node1", "nodelist.node.0.ring0_addr": "127.0.0.1"}
 """What Debian's package installs as corosync.conf."""

@@ -14,7 +14,7 @@ import subprocess
 from ipaddress import ip_address
 
 from ha.corosync.model.host import NEWEST_KNOWN, Address, Release
-from ha.network_interfaces import interface_entries
+from ha.lib.network_interfaces import interface_entries
 
 VERSION_TIMEOUT_S = 10
 

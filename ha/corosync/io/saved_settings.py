@@ -12,8 +12,8 @@ from pathlib import Path
 
 import msgspec
 
-from ha import whole_file
 from ha.corosync.model.settings import Settings
+from ha.lib import whole_file
 from ha.root import Root
 
 

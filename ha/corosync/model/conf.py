@@ -15,8 +15,8 @@ from collections.abc import Iterator
 from msgspec import Struct
 
 from ha.corosync.model.host import Host
-from ha.errors import Error, Mistakes
-from ha.saved_text import ConfigError
+from ha.lib.errors import Error, Mistakes
+from ha.lib.saved_text import ConfigError
 
 MAX_COROSYNC_CONF_BYTES = 1024 * 1024
 MAX_LINE_BYTES = 510

@@ -23,19 +23,8 @@ from ha.crm.core.member.request_router import Call, Request
 from ha.crm.core.member.role_changes import DcLost, Deposed, Elected, Following, RoleChange
 from ha.crm.core.member.shutdown import QUERY_ID
 from ha.heartbeat.msg import LinkStatus, ModuleStatus, Nodes, NodeStatus
-from ha.log_events import DcElected, NodeFenced
-from ha.lrm.msg import (
-    Account,
-    AgentChanged,
-    Cancelled,
-    CheckTrialsEnded,
-    DrillEnded,
-    Forgotten,
-    History,
-    Metadata,
-    OperationResult,
-)
-from ha.machine import (
+from ha.lib.log_events import DcElected, NodeFenced
+from ha.lib.machine import (
     Client,
     Connected,
     Effect,
@@ -51,6 +40,17 @@ from ha.machine import (
     Started,
     Stopping,
     Wall,
+)
+from ha.lrm.msg import (
+    Account,
+    AgentChanged,
+    Cancelled,
+    CheckTrialsEnded,
+    DrillEnded,
+    Forgotten,
+    History,
+    Metadata,
+    OperationResult,
 )
 from ha.pe.msg import Scheduled
 from ha.remote.msg import RemoteHistories, SessionBegun

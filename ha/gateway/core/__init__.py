@@ -18,7 +18,7 @@ applies their ACLs. As on stonithd's own socket, every admitted user may ask for
 from __future__ import annotations
 
 from ha.gateway.core.gatewayd import Gatewayd
-from ha.machine import Machine
+from ha.lib.machine import Machine
 
 
 def build(*, node: str) -> Machine:

@@ -10,7 +10,7 @@ from __future__ import annotations
 import errno
 from typing import get_args
 
-from ha.escaping import printable
+from ha.lib.escaping import printable
 from ha.proxy.core.calls import Call, number_in
 from ha.proxy.core.fencer_server import arguments_of, history_of, reply_with_history, result
 from ha.proxy.core.tasks import STONITHD, Ask, Task, Unanswered

@@ -14,7 +14,7 @@ from lxml import etree
 
 from ha.cib.msg import Changed, Subscribe, Version
 from ha.gateway.core.session import LocalSession
-from ha.machine import Outbox
+from ha.lib.machine import Outbox
 from ha.proxy.core import notifications
 from ha.proxy.core.calls import Element, wrapped
 from ha.proxy.core.fencer_server import history_entry, history_of

@@ -7,7 +7,6 @@ import errno
 from functools import partial
 
 from ha.cib.msg import Changed
-from ha.escaping import printable
 from ha.gateway.core import followers, sbd, turns
 from ha.gateway.core.sbd import Sbd, is_sbd_process, names_sbd
 from ha.gateway.core.servers import Servers
@@ -15,7 +14,8 @@ from ha.gateway.core.session import STALL_MS, STALL_TIMER, LocalSession, describ
 from ha.gateway.model.connections import Accept, Admit, Caller, Chunk, Ended, ExitIfUnused, NodeIds, Reject
 from ha.gateway.model.messages import ProtocolError
 from ha.ipc.log_limits import Moderation
-from ha.machine import (
+from ha.lib.escaping import printable
+from ha.lib.machine import (
     Connected,
     Effect,
     Event,

@@ -23,7 +23,7 @@ from lxml import etree
 
 from ha.gateway.core.pacemakerd import reply_to_ping
 from ha.gateway.model.connections import Caller
-from ha.machine import Outbox
+from ha.lib.machine import Outbox
 from ha.proxy.core import cib_server
 from ha.proxy.core.calls import Call, Element
 from ha.proxy.core.tasks import STONITHD

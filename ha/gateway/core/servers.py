@@ -14,7 +14,7 @@ from ha.gateway.core.followers import FENCED, HISTORY_CHANGED, CibFollowers, His
 from ha.gateway.core.session import LocalSession, describe
 from ha.gateway.core.targets import Targets
 from ha.gateway.core.turns import Turns
-from ha.machine import Outbox
+from ha.lib.machine import Outbox
 from ha.proxy.core import cib_server, fencer_server, nodes
 from ha.proxy.core.calls import Call, Refused, name_in
 from ha.proxy.core.tasks import OnEnd, Task, Tasks

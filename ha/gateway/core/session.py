@@ -9,10 +9,10 @@ from lxml import etree
 from msgspec.structs import replace
 
 from ha.cib.msg import Query
-from ha.escaping import printable
 from ha.gateway.model.connections import Caller, Close, Receive, Transmit
 from ha.gateway.model.messages import Dialect, Outgoing, RequestReader
-from ha.machine import Execute, Outbox
+from ha.lib.escaping import printable
+from ha.lib.machine import Execute, Outbox
 from ha.proxy.core.calls import AWAITS_RESPONSE, Call, Element, Session
 
 STALL_MS = 30_000

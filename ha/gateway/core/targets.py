@@ -10,7 +10,7 @@ from collections.abc import Callable
 
 from ha.cib.language.node_names import node_key
 from ha.gateway.model.connections import NodeIds, ReadNodeIds
-from ha.machine import Execute, Outbox
+from ha.lib.machine import Execute, Outbox
 from ha.proxy.core.calls import Call, name_in, number_in
 from ha.proxy.core.fencer_server import arguments_of
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections import deque
 from functools import partial
 
-from ha.machine import Instant, Outbox
+from ha.lib.machine import Instant, Outbox
 from ha.proxy.core.calls import Refused, Session
 from ha.proxy.core.tasks import OnEnd, Task, Tasks
 

@@ -21,7 +21,7 @@ from msgspec import Struct
 
 from ha.cib.language.parse import parse
 from ha.cib.language.refusal import Refusal
-from ha.escaping import printable
+from ha.lib.escaping import printable
 
 MAX_REQUEST_BYTES = 32 * 1024
 HEADER_BYTES = 40

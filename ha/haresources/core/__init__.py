@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from ha.haresources.core.machine import HaresourcesMachine
 from ha.haresources.core.settings import Settings
-from ha.machine import Machine
+from ha.lib.machine import Machine
 
 
 def build(*, settings: Settings) -> Machine:

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from ha.heartbeat.msg import Announce
-from ha.machine import Local, Outbox
+from ha.lib.machine import Local, Outbox
 
 HEARTBEAT = Local("heartbeat")
 

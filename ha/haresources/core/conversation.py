@@ -29,7 +29,7 @@ from ha.haresources.core.settings import Settings
 from ha.haresources.core.work import Work
 from ha.haresources.model.hold import ALL, FOREIGN, LOCAL, NOTHING, WORDS, Hold, seen_from_peer, word_of
 from ha.haresources.model.record import Record
-from ha.machine import Outbox
+from ha.lib.machine import Outbox
 
 Phase: TypeAlias = Literal[
     "looking",  # checking which groups run on this node

@@ -17,7 +17,7 @@ from ha.haresources.core.peer import FENCE_AGAIN, Peer
 from ha.haresources.core.settings import Settings
 from ha.haresources.model.execution import FenceEnd, FencePeer
 from ha.haresources.model.hold import ALL
-from ha.machine import Fence, Outbox
+from ha.lib.machine import Fence, Outbox
 
 RETRY_MS = 10_000
 GRACE = "grace"

@@ -17,7 +17,7 @@ from ha.haresources.model.execution import FenceEnd, ScriptEnd
 from ha.haresources.model.hold import ALL, NOTHING, WORDS, Hold, word_of
 from ha.haresources.msg import Answer, ConfirmDead, GetHolding, GoStandby, GroupLine, Holding, TakeOver
 from ha.heartbeat.msg import Announced, NodeStatus, NothingRuns, ResourcesHeld
-from ha.machine import (
+from ha.lib.machine import (
     Client,
     Connected,
     Effect,

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from ha.haresources.core.settings import Settings
 from ha.haresources.model.hold import ALL, LOCAL, NOTHING, WORDS, Hold
 from ha.heartbeat.msg import NodeState, NodeStatus
-from ha.machine import Outbox
+from ha.lib.machine import Outbox
 
 FENCE_AGAIN = "fence-again"
 """The timer that starts or retries the recovery of a lost peer (`lost_peer`)."""

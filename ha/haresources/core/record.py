@@ -8,7 +8,7 @@ from collections.abc import Mapping
 import msgspec
 
 from ha.haresources.model.record import RECORD, Record
-from ha.machine import Outbox, Persist
+from ha.lib.machine import Outbox, Persist
 
 
 class RecordFile:

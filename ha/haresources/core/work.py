@@ -17,7 +17,7 @@ from ha.haresources.core.settings import Settings
 from ha.haresources.model.execution import CUT_SHORT, MISSING, RunScript, ScriptEnd, SettleScripts
 from ha.haresources.model.haresources import Group, Resource
 from ha.haresources.model.hold import ALL, Hold
-from ha.machine import Execute, Outbox
+from ha.lib.machine import Execute, Outbox
 
 STOP_RETRIES = 10  # HA_STOPRETRYMAX of Heartbeat 3.0.6
 STOP_RETRY_MS = 1_000

@@ -6,16 +6,16 @@ from __future__ import annotations
 import os
 from collections.abc import Collection
 
-from ha.directives import ConfigError
 from ha.haresources.core.settings import Settings
 from ha.haresources.model.execution import FenceDevice
 from ha.haresources.model.haresources import MAX_HARESOURCES_BYTES, Haresources, HaresourcesError, parse
 from ha.heartbeat.model.ha_cf import HaCf
+from ha.lib.directives import ConfigError
+from ha.lib.whole_file import read_text
 from ha.rmd.io.configuration import read_node_settings
 from ha.rmd.model import Reset
 from ha.rmd.msg import PAIR_VARIABLE
 from ha.root import Root
-from ha.whole_file import read_text
 
 
 def load_haresources(root: Root, nodes: Collection[str] = ()) -> Haresources:

@@ -10,8 +10,8 @@ import itertools
 import uuid
 from collections.abc import Mapping
 
-from ha.environment.files import read_environment
 from ha.haresources.model.execution import CUT_SHORT, MISSING, RunScript, ScriptEnd, SettleScripts
+from ha.lib.environment.files import read_environment
 from ha.root import Root
 from ha.runner.model import End, Job
 from ha.runner.places import AgentPlaces, agent_environment, find

@@ -49,7 +49,7 @@ from __future__ import annotations
 
 from ha.heartbeat.core.heartbeat import Heartbeat
 from ha.heartbeat.model import AuthKeys, HaCf
-from ha.machine import Machine
+from ha.lib.machine import Machine
 
 
 def build(

@@ -18,7 +18,7 @@ from ha.heartbeat.msg import (
     Announced,
 )
 from ha.ipc.codec import encode
-from ha.machine import Local
+from ha.lib.machine import Local
 
 MAX_HELD = 50
 

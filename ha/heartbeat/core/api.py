@@ -36,7 +36,7 @@ from ha.heartbeat.model.stream import Frame, is_module_name
 from ha.heartbeat.model.wire import Fields, Framing, Value, WireError, decode_unsigned, encode_unsigned
 from ha.heartbeat.model.wire.packet import ALGORITHM, PAYLOAD
 from ha.heartbeat.msg import ModuleStatus
-from ha.machine import Client, Execute
+from ha.lib.machine import Client, Execute
 
 VERSION = "3.0.6"  # the Heartbeat version that is reported to clients
 DEFAULT_WEIGHT = "100"

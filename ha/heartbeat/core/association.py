@@ -36,7 +36,7 @@ from ha.heartbeat.core.outgoing import Outgoing, QueueFull
 from ha.heartbeat.core.pacing import Budget
 from ha.heartbeat.core.path_size import PathSize
 from ha.heartbeat.model.stream import Ack, Chunk, Frame, Hello, StreamPacket
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 FIRST_HELLO_MS = 20  # repeated after this, then twice as long, up to MAX_HELLO_MS
 MAX_HELLO_MS = 250

@@ -12,7 +12,7 @@ from ha.heartbeat.core.transmitter import Transmitter
 from ha.heartbeat.model import AuthKeys, HaCf
 from ha.heartbeat.model.wire import Value
 from ha.heartbeat.msg import NodeState
-from ha.machine import Instant, Level, Outbox
+from ha.lib.machine import Instant, Level, Outbox
 
 
 class Context(Outbox):

@@ -21,7 +21,7 @@ from msgspec import Struct, field
 
 from ha.heartbeat.model import Times
 from ha.heartbeat.msg import LongSilence
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 MAX_LATENESSES = 100
 FENCED_KEEPALIVES = 2

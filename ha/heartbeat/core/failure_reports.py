@@ -9,7 +9,7 @@ from msgspec import Struct
 
 from ha.heartbeat.core.nodes import Link, Node
 from ha.heartbeat.msg import AccusationLine
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 MAX_REPORTS = 200
 

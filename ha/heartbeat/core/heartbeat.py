@@ -57,7 +57,7 @@ from ha.heartbeat.msg import (
     Strangers,
     Transmit,
 )
-from ha.machine import (
+from ha.lib.machine import (
     Client,
     Connected,
     Effect,

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from ha.heartbeat.model import batch
 from ha.heartbeat.model.stream import LAZY_ACK_MS, MAX_CHUNK_BYTES, MAX_MISSING_RANGES, Chunk, Frame
 from ha.heartbeat.model.wire import WireError
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 MAX_CHUNKS_AHEAD = 4096  # beyond a gap; more than a correct sender has in flight
 MAX_FRAME_BYTES = 79 * 1024 * 1024  # a CIB of the greatest size (64 MB) and more; with its envelope it fits ha.ipc

@@ -15,7 +15,7 @@ from ha.heartbeat.core.failure_reports import FailureReports
 from ha.heartbeat.core.throttle import Throttle
 from ha.heartbeat.msg import AccusationLine, Accusations, Inquiry, InquiryAnswer, NodeState
 from ha.ipc.codec import CodecError, decode, encode
-from ha.machine import Client, Outbox
+from ha.lib.machine import Client, Outbox
 
 TIMER = "inquiry"
 ANSWER_TIMEOUT_MS = 1_000

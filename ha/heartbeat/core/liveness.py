@@ -33,8 +33,8 @@ from ha.heartbeat.msg import (
     NodeState,
 )
 from ha.ipc.cluster_size import is_large
-from ha.log_events import NodeDead
-from ha.machine import Level, Wire
+from ha.lib.log_events import NodeDead
+from ha.lib.machine import Level, Wire
 
 
 class Liveness:

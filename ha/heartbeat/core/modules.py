@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections import deque
 
 from ha.heartbeat.msg import Deliver
-from ha.machine import Local, Outbox
+from ha.lib.machine import Local, Outbox
 
 HEARTBEAT = "heartbeat"
 CCM = "ccm"

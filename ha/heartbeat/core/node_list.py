@@ -19,7 +19,7 @@ from ha.heartbeat.msg import (
     Deliver,
     SetNodes,
 )
-from ha.machine import Instant, Keep, Started
+from ha.lib.machine import Instant, Keep, Started
 
 DELETION_NOTICE = "NS_deleted"  # unnumbered, because the recipient has no association with us
 DELETION_NOTICE_INTERVAL_MS = 1_000

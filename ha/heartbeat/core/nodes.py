@@ -11,7 +11,7 @@ from ha.heartbeat.core.detector import Silence
 from ha.heartbeat.core.sequence import PeerSequence
 from ha.heartbeat.model.wire import Fields
 from ha.heartbeat.msg import NodeState, NodeStatus
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 TRANSITIONS: dict[NodeState, tuple[NodeState, ...]] = {
     # init: not yet proved to be alive, nor declared dead.

@@ -14,7 +14,7 @@ from ha.heartbeat.msg import (
     NodeStatus,
     PingStatus,
 )
-from ha.machine import Local
+from ha.lib.machine import Local
 
 STATUS_SUBSCRIBERS = (CCM, HARESOURCES)
 """The workers that receive NodeStatus."""

@@ -28,7 +28,7 @@ from ha.heartbeat.core.modules import CCM, HEARTBEAT
 from ha.heartbeat.core.pacing import BYTES_PER_PACKET, Allowance, Budget
 from ha.heartbeat.model import batch
 from ha.heartbeat.model.stream import LAZY_ACK_MS, MAX_CHUNKS_OF_FRAME, Frame
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 MAX_QUEUED_BYTES = 192 * 1024 * 1024  # three CIBs of the greatest size; beyond it the association is broken off
 FRAME_COST_BYTES = 200  # what a frame costs beside its body, so that empty frames are limited too

@@ -15,7 +15,7 @@ from ha.heartbeat.msg import (
     NodeState,
     NodeStatus,
 )
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 PROTOCOL = f"{PACKING_PROTOCOL:x}"  # the association protocol's version, sent in the status field `ha`
 CHANGE_TIMER = "status-change"

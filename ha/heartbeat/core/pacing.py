@@ -13,7 +13,7 @@ Prior art: the generic cell rate algorithm, a token bucket that is stored as one
 
 from __future__ import annotations
 
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 GRANT_PACKETS = 16
 GRANT_MS = 4

@@ -17,7 +17,7 @@ Prior art: black hole detection in packetization layer path MTU discovery (RFC 4
 
 from __future__ import annotations
 
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 SHORT_SIZES = (192, 64)
 """Message bytes per packet. The first fits an MTU of 576, and the second any path that passes the handshake."""

@@ -12,7 +12,7 @@ from ha.heartbeat.core.nodes import Node
 from ha.heartbeat.core.sequence import ACK_EVERY, PeerSequence
 from ha.heartbeat.core.transmitter import fragment_bytes, retry_factor
 from ha.heartbeat.model.ha_cf import MAX_NODES
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 SESSIONS_PER_GENERATION_BITS = 24
 

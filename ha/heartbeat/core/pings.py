@@ -17,7 +17,7 @@ from msgspec import Struct
 
 from ha.heartbeat.core.context import Context
 from ha.heartbeat.model.ha_cf import PING, PingNode
-from ha.machine import Instant, Packet, Wire
+from ha.lib.machine import Instant, Packet, Wire
 
 PingState: TypeAlias = Literal["init", "ping", "dead"]  # as Heartbeat names them
 

@@ -28,7 +28,7 @@ from ha.heartbeat.core.peers import Peers
 from ha.heartbeat.core.probes import probe_fields
 from ha.heartbeat.model.power_off import deadtime_obstacle, overdue_ms
 from ha.heartbeat.msg import PowerIsOff, SilentNode, SilentNodes
-from ha.machine import Instant, Local
+from ha.lib.machine import Instant, Local
 
 TIMER = "power-off"
 PROBE_WAIT_MS = 200

@@ -20,7 +20,7 @@ from collections.abc import Mapping
 from ha.heartbeat.core.context import Context
 from ha.heartbeat.core.nodes import Node
 from ha.heartbeat.model.wire import Value
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 PROBE = "NS_ha_probe"
 TIMER = "probe"

@@ -23,7 +23,7 @@ from ha.heartbeat.model.ha_cf import MAX_NODES
 from ha.heartbeat.model.stream import ACK, DATA, HELLO, from_fields
 from ha.heartbeat.model.wire import BadSignature, Fields, WireError, unpack
 from ha.heartbeat.msg import NodeState
-from ha.machine import Instant, Wire
+from ha.lib.machine import Instant, Wire
 
 AUTH_FAILURE_RECENT_MS = 10_000
 MAX_NAMED_HOSTS = 8  # with their own log line per interval, besides known nodes

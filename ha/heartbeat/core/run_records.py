@@ -8,7 +8,7 @@ import hashlib
 from ha.heartbeat.core.context import Context
 from ha.heartbeat.model.wire import Nonces
 from ha.heartbeat.model.wire.sealed import SALT_BYTES
-from ha.machine import Persist, Started
+from ha.lib.machine import Persist, Started
 
 GENERATION_FILE = "hb_generation"  # decimal, right-aligned in 15 characters, and a newline, as in Heartbeat 3.0.6
 UUID_FILE = "hb_uuid"  # 16 bytes, as in Heartbeat 3.0.6

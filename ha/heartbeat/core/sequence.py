@@ -13,7 +13,7 @@ from collections import OrderedDict
 from typing import Literal, TypeAlias
 
 from ha.heartbeat.model.wire import Value
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 HISTORY_PACKETS = 500  # as in Heartbeat 3.0.6
 MAX_GAP = 250  # a greater jump starts over, as in Heartbeat 3.0.6

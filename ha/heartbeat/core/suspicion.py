@@ -22,7 +22,7 @@ from collections.abc import Mapping
 from ha.heartbeat.core.context import Context
 from ha.heartbeat.core.detector import Punctuality
 from ha.heartbeat.core.nodes import Node
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 CONFIRMERS = 2
 

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from ha.machine import Instant, Level, Outbox
+from ha.lib.machine import Instant, Level, Outbox
 
 INTERVAL_MS = 10_000
 MAX_SUBJECTS = 256

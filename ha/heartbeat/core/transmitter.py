@@ -20,7 +20,7 @@ from ha.heartbeat.model.wire import Compression, Fields, Nonces, Value, WireErro
 from ha.heartbeat.model.wire.sealed import SALT_BYTES
 from ha.heartbeat.msg import MediumLine
 from ha.ipc.cluster_size import size_factor
-from ha.machine import Instant, Outbox, Packet, Wire
+from ha.lib.machine import Instant, Outbox, Packet, Wire
 
 LOOPBACK_FRAGMENT_BYTES = 32 * 1024
 ETHERNET_FRAGMENT_BYTES = 1200  # fits an MTU of 1500 with IP, UDP, our fields and the signature

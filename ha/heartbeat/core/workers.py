@@ -19,7 +19,7 @@ from ha.heartbeat.msg import (
     ModuleStatus,
     Transmit,
 )
-from ha.machine import Local
+from ha.lib.machine import Local
 
 MANAGERS = (CRMD, HARESOURCES)
 """The workers that can manage resources. A node runs one of them."""

@@ -9,9 +9,6 @@ import pwd
 import stat
 from collections.abc import Mapping
 
-from ha.crypto import fips
-from ha.crypto.ciphers import APPROVED
-from ha.errors import Error
 from ha.heartbeat.io import cut_keys
 from ha.heartbeat.model.api import DEFAULT_APIAUTH
 from ha.heartbeat.model.authkeys import (
@@ -24,9 +21,12 @@ from ha.heartbeat.model.authkeys import (
 )
 from ha.heartbeat.model.ha_cf import MAX_HA_CF_BYTES, ApiAuth, HaCf, HaCfError
 from ha.heartbeat.model.ha_cf_parser import parse
+from ha.lib.crypto import fips
+from ha.lib.crypto.ciphers import APPROVED
+from ha.lib.errors import Error
+from ha.lib.saved_text import ConfigError, decoded_with_raw_bytes
+from ha.lib.whole_file import read_text
 from ha.root import Root
-from ha.saved_text import ConfigError, decoded_with_raw_bytes
-from ha.whole_file import read_text
 
 
 def load(root: Root) -> HaCf:

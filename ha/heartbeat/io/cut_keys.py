@@ -15,8 +15,8 @@ import os
 
 from msgspec.structs import replace
 
-from ha import whole_file
 from ha.heartbeat.model.authkeys import AuthKeys, Key, KeyFileContent
+from ha.lib import whole_file
 from ha.root import Root
 
 RECORD = "cut_keys"

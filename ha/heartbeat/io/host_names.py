@@ -19,10 +19,10 @@ from pathlib import Path
 import msgspec
 from msgspec.structs import replace
 
-from ha import whole_file
 from ha.heartbeat.model.addresses import is_host_name
 from ha.heartbeat.model.ha_cf import HaCf, HaCfError, PingNode
 from ha.heartbeat.model.medium import Medium
+from ha.lib import whole_file
 from ha.root import Root
 
 CACHE = "host-addresses.json"

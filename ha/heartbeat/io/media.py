@@ -15,7 +15,7 @@ from ha.heartbeat.io.serial import SerialMedium
 from ha.heartbeat.io.udp import MEDIA, Datagrams, OpenMedium, Ucast
 from ha.heartbeat.model.medium import Medium, MediumKind
 from ha.heartbeat.msg import PortClosed
-from ha.machine import Instant, Packet, Received, Wire
+from ha.lib.machine import Instant, Packet, Received, Wire
 from ha.shell import Loop
 
 RETRY_MS = 2_000

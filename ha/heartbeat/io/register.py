@@ -19,7 +19,7 @@ from ha.heartbeat.model.api import (
 from ha.heartbeat.msg import ApiFrame
 from ha.ipc import credentials
 from ha.ipc.listener import Listener
-from ha.machine import Client, Lost, Received
+from ha.lib.machine import Client, Lost, Received
 from ha.root import Root
 from ha.shell import Loop
 

@@ -18,7 +18,7 @@ from collections.abc import Callable
 from typing import Protocol, TypeAlias
 
 from ha.heartbeat.model.medium import Medium, MediumKind, peer_name
-from ha.network_interfaces import interface_entries
+from ha.lib.network_interfaces import interface_entries
 
 RECEIVE_BUFFER_BYTES = 4 * 1024 * 1024  # what we ask for; the kernel's net.core.rmem_max may give less
 SIOCGIFBRDADDR = 0x8919  # linux/sockios.h

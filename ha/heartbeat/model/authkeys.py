@@ -21,9 +21,9 @@ from typing import Literal, TypeAlias
 
 from msgspec import Struct
 
-from ha.crypto import ciphers
-from ha.crypto.fips import MIN_HMAC_KEY_BYTES
-from ha.errors import Error
+from ha.lib.crypto import ciphers
+from ha.lib.crypto.fips import MIN_HMAC_KEY_BYTES
+from ha.lib.errors import Error
 
 MAX_KEYS = 16  # numbers 0 to 15, as in Heartbeat 3.0.6
 MAX_SECRET_BYTES = 4096

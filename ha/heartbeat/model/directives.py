@@ -41,7 +41,7 @@ from ha.heartbeat.model.medium import Medium, MediumKind
 from ha.heartbeat.model.tie_breaker import parse as parse_tie_breaker
 from ha.heartbeat.model.time import parse_boolean, parse_number, parse_time_ms
 from ha.heartbeat.model.wire import FRAMINGS
-from ha.saved_text import ConfigError
+from ha.lib.saved_text import ConfigError
 
 _OCTAL = re.compile(r"(^|\.)0+[1-9][0-9]")
 DEFAULT_BAUD = 19200

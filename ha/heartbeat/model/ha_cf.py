@@ -25,10 +25,10 @@ from typing import Literal, TypeAlias
 
 from msgspec import Struct
 
-from ha.errors import Mistakes
 from ha.heartbeat.model.medium import Medium
 from ha.heartbeat.model.tie_breaker import TieBreakerConfig
 from ha.heartbeat.model.wire import Framing
+from ha.lib.errors import Mistakes
 
 MAX_NODES = 128  # Heartbeat 3.0.6 takes 100
 MAX_MEDIA = 64  # as in Heartbeat 3.0.6
@@ -106,7 +106,7 @@ class PingNode(Struct, frozen=True):
 
     @property
     def medium(self) -> str:
-        """Return the ping node's name as a medium, as used in `ha.machine.Wire.medium`."""
+        """Return the ping node's name as a medium, as used in `ha.lib.machine.Wire.medium`."""
         return f"{PING} {self.name}"
 
     def media(self) -> list[Medium]:

@@ -8,10 +8,10 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from ha.errors import Error, remedy_of
 from ha.heartbeat.model.directives import DIRECTIVES, REPLACED_ON_COROSYNC, Directive, Draft
 from ha.heartbeat.model.ha_cf import MAX_HA_CF_BYTES, PROFILES, HaCf, HaCfError, Times
-from ha.saved_text import ConfigError
+from ha.lib.errors import Error, remedy_of
+from ha.lib.saved_text import ConfigError
 
 SAFE_INITDEAD_MS = 10_000  # below this a node that is slow to boot may be taken for dead
 HEARTBEAT_DEADTIME_MS = 30_000  # the default of Heartbeat 3.0.6

@@ -34,7 +34,7 @@ class Medium(Struct, frozen=True):
 
     @property
     def name(self) -> str:
-        """Return the name used in `ha.machine.Wire.medium`. Lines of the same kind and interface share it."""
+        """Return the name used in `ha.lib.machine.Wire.medium`. Lines of the same kind and interface share it."""
         return f"{self.kind} {self.interface}"
 
     @property
@@ -44,7 +44,7 @@ class Medium(Struct, frozen=True):
 
     @property
     def peer(self) -> str:
-        """Return the peer's address as used in `ha.machine.Wire.peer`, or "" if the line names no single peer."""
+        """Return the peer's address as used in `ha.lib.machine.Wire.peer`, or "" if the line names no single peer."""
         return peer_name(self.address, self.port) if self.kind in ("ucast", "ucast6") and self.address else ""
 
 

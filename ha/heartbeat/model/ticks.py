@@ -10,7 +10,7 @@ it is, and however it jumps, no wait exceeds the interval.
 
 from __future__ import annotations
 
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 
 def next_tick(now: Instant, wall_offset_ms: int, interval_ms: int) -> Instant:

@@ -14,7 +14,7 @@ from urllib.parse import urlsplit
 from msgspec import Struct
 
 from ha.heartbeat.model.time import parse_time_ms
-from ha.saved_text import ConfigError
+from ha.lib.saved_text import ConfigError
 
 MAX_TARGET_LENGTH = 1000
 MAX_ENDPOINTS = 9

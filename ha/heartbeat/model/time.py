@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import re
 
-from ha.directives import FALSE_WORDS, TRUE_WORDS
+from ha.lib.directives import FALSE_WORDS, TRUE_WORDS
 
 MAX_TIME_MS = 7 * 24 * 3600 * 1000
 _TIME = re.compile(r"(\d{1,12}(?:\.\d{0,9})?|\.\d{1,9})(?:(ms|us)(?:ec(?:ond)?s?)?)?", re.ASCII)

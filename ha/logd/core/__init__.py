@@ -7,9 +7,9 @@ evidence  transfers this node's `ha report` archive to clients on other nodes
 
 from __future__ import annotations
 
+from ha.lib.machine import Machine
 from ha.logd.core.logd import Logd
 from ha.logd.model import Settings
-from ha.machine import Machine
 
 
 def build(*, node: str, pid: int, settings: Settings) -> Machine:

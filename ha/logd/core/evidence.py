@@ -18,9 +18,9 @@ from __future__ import annotations
 
 from msgspec import Struct
 
+from ha.lib.machine import Client, Execute, Instant, Message, Outbox, Remote
 from ha.logd.model import Collect, Collected
 from ha.logd.msg import EvidencePart, GetEvidence
-from ha.machine import Client, Execute, Instant, Message, Outbox, Remote
 
 PART_BYTES = 256 * 1024
 """The size of a part. It is small enough not to delay other messages between the nodes."""

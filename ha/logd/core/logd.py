@@ -16,21 +16,8 @@ from collections.abc import Iterable
 
 from msgspec import Struct
 
-from ha.log_events import DiskFailed, DiskRecovered
-from ha.logd.core.evidence import EXPIRY_TIMER, Evidence
-from ha.logd.model import (
-    LEVELS,
-    Collected,
-    ReopenFiles,
-    Settings,
-    Target,
-    Write,
-    json_line,
-    system_log_line,
-    text_line,
-)
-from ha.logd.msg import GetEvidence, GetLevels, Levels, Record, Reopen, SetLevel
-from ha.machine import (
+from ha.lib.log_events import DiskFailed, DiskRecovered
+from ha.lib.machine import (
     Client,
     Connected,
     Effect,
@@ -50,6 +37,19 @@ from ha.machine import (
     Stopping,
     Wall,
 )
+from ha.logd.core.evidence import EXPIRY_TIMER, Evidence
+from ha.logd.model import (
+    LEVELS,
+    Collected,
+    ReopenFiles,
+    Settings,
+    Target,
+    Write,
+    json_line,
+    system_log_line,
+    text_line,
+)
+from ha.logd.msg import GetEvidence, GetLevels, Levels, Record, Reopen, SetLevel
 
 MAX_QUEUED_LINES = 20_000
 """The limit of one target's queue. Further lines are dropped and counted."""

@@ -9,7 +9,7 @@ import sys
 
 from msgspec import Struct
 
-from ha import system_calls
+from ha.lib import system_calls
 from ha.logd.model import Collect, Collected
 from ha.shell import Loop
 

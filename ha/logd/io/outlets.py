@@ -17,8 +17,8 @@ from pathlib import Path
 
 from ha.ipc.disks import HANGS, WRITE_TIMEOUT_MS, failure_note, recovery_note
 from ha.ipc.log_limits import Trouble
+from ha.lib.machine import Instant, Note
 from ha.logd.model import ReopenFiles, Target, Write, Written
-from ha.machine import Instant, Note
 from ha.shell import Loop
 
 LAST_LINES_S = 1.0

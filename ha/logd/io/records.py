@@ -11,8 +11,8 @@ from ha.ipc import codec
 from ha.ipc.credentials import ANCILLARY_BYTES, Peer, sender_of, trusted_as_program
 from ha.ipc.limits import MAX_DATAGRAM_BYTES
 from ha.ipc.listener import MODE, admit
+from ha.lib.machine import Local, Received
 from ha.logd.msg import RECORDS_SOCKET, Record, Reopen
-from ha.machine import Local, Received
 from ha.shell import Loop
 
 MAX_DATAGRAMS_PER_TURN = 256

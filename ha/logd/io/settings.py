@@ -7,9 +7,9 @@ import os
 
 from msgspec.structs import replace
 
+from ha.lib.whole_file import config_text
 from ha.logd.model import DEFAULT_FACILITY, Settings, log_format, read_ha_cf, read_logd_cf
 from ha.root import Root
-from ha.whole_file import config_text
 
 FORMAT_VARIABLE = "HA_LOG_FORMAT"
 """An environment variable, text or json, that overrides the configuration files."""

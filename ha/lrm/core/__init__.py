@@ -37,8 +37,8 @@ Rules
 
 from __future__ import annotations
 
+from ha.lib.machine import Machine
 from ha.lrm.core.manager import ResourceManager
-from ha.machine import Machine
 
 MIN_PARALLEL = 4
 

@@ -17,6 +17,7 @@ from __future__ import annotations
 
 import random
 
+from ha.lib.machine import Outbox
 from ha.lrm.core.emergency_stop import EmergencyStop
 from ha.lrm.core.jobs import Jobs
 from ha.lrm.core.recurring import recurring_timer
@@ -25,7 +26,6 @@ from ha.lrm.core.slots import Slots
 from ha.lrm.core.watches import Watches
 from ha.lrm.model.queue import Recurring, ResourceQueue
 from ha.lrm.model.records import RecordError, Ticket, decode
-from ha.machine import Outbox
 from ha.runner.model import NODE_STARTED_RECORD, Adopted, AdoptedJob
 
 

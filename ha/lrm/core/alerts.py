@@ -14,11 +14,11 @@ from __future__ import annotations
 
 from collections import deque
 
+from ha.lib.machine import Execute, Instant, Level, Outbox
+from ha.lib.masking import RECIPIENT, mask_value
 from ha.lrm.model.alerts import REVIEW_FAILED, settings_of
 from ha.lrm.model.execution import AgentResult, KillAgent, RunAlertAgent
 from ha.lrm.msg import AlertOutcome, RunAlert
-from ha.machine import Execute, Instant, Level, Outbox
-from ha.masking import RECIPIENT, mask_value
 
 MAX_PARALLEL = 4
 MAX_PARALLEL_REVIEWS = 8

@@ -12,11 +12,11 @@ from collections import deque
 from msgspec import Struct
 
 from ha.cib.language.checks import CheckError, check_from
+from ha.lib.machine import Execute, Outbox
 from ha.lrm.core.jobs import Jobs
 from ha.lrm.model.execution import CHECK_JOB_PREFIX, CheckResult, RunCheck
 from ha.lrm.model.peers import CRMD
 from ha.lrm.msg import CheckOutcome, CheckTrialsEnded, RunCheckTrials
-from ha.machine import Execute, Outbox
 
 MAX_PARALLEL = 8
 """The most checks that run at once. An examination starts no process, and does not wait for its turn."""

@@ -16,6 +16,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ha.cib.language.checks import Check, CheckError, consults_check, of_operation
+from ha.lib.machine import Execute, Instant, Outbox
 from ha.lrm.core.jobs import GUARD_MARGIN_MS, Jobs
 from ha.lrm.core.resources import Resources
 from ha.lrm.core.watches import RUNNING
@@ -23,7 +24,6 @@ from ha.lrm.model import codes
 from ha.lrm.model.execution import CHECK_JOB_PREFIX, AgentResult, CheckResult, RunCheck
 from ha.lrm.model.queue import ResourceQueue, Task, timeout_ms
 from ha.lrm.msg import FailingCheck
-from ha.machine import Execute, Instant, Outbox
 
 RETRY_PAUSE_MS = 500
 """The pause between two attempts during a start."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from collections import deque
 
+from ha.lib.machine import Outbox
 from ha.lrm.core.recurring import RecurringOperations
 from ha.lrm.core.resources import Resources
 from ha.lrm.core.slots import Slots
@@ -15,7 +16,6 @@ from ha.lrm.msg import (
     ForgetResource,
     Forgotten,
 )
-from ha.machine import Outbox
 
 MAX_REMEMBERED_CLEANUPS = 1_000
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from ha.log_events import OperationFinished
+from ha.lib.log_events import OperationFinished
+from ha.lib.machine import Instant, Level, Outbox
 from ha.lrm.core.checks import Checks
 from ha.lrm.core.cleanup import Cleanup
 from ha.lrm.core.excuses import Excuses
@@ -30,7 +31,6 @@ from ha.lrm.model.results import check_failures_in_a_row, describe, failure_deta
 from ha.lrm.msg import (
     OperationResult,
 )
-from ha.machine import Instant, Level, Outbox
 from ha.remote.msg import ConnectionOperationDone
 from ha.stonith.msg import DeviceOperationDone
 

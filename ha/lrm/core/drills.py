@@ -10,13 +10,13 @@ from __future__ import annotations
 
 from collections import deque
 
+from ha.lib.machine import Execute, Instant, Outbox
 from ha.lrm.core.jobs import Jobs
 from ha.lrm.core.resources import Resources
 from ha.lrm.model.execution import DRILL_JOB_PREFIX, KillAgent, RunDrillJob
 from ha.lrm.model.peers import CRMD
 from ha.lrm.model.queue import KEEPS_RECURRING, STARTS
 from ha.lrm.msg import DrillEnded, RunDrill, RunOperation
-from ha.machine import Execute, Instant, Outbox
 
 MAX_WAITING = 4
 

@@ -21,6 +21,7 @@ from graphlib import TopologicalSorter
 from msgspec.structs import replace
 
 from ha.cib.model.stop_chain import StopOrder
+from ha.lib.machine import Execute, Outbox
 from ha.lrm.core.forwarding import WAS_HELD, held_connection
 from ha.lrm.core.jobs import Jobs
 from ha.lrm.core.requests import Requests
@@ -36,7 +37,6 @@ from ha.lrm.msg import (
     OperationResult,
     RunOperation,
 )
-from ha.machine import Execute, Outbox
 from ha.rmd.msg import ResourcesStopped
 
 STOP_ORDER_TIMER, STOP_ORDER_WAIT_MS = "stop order", 1_500

@@ -9,9 +9,9 @@ The monitor of a connection is never excused, because its timeout has ended the 
 
 from __future__ import annotations
 
+from ha.lib.machine import Instant, Outbox
 from ha.lrm.model.results import describe
 from ha.lrm.msg import ExcuseTimeouts, OperationResult
-from ha.machine import Instant, Outbox
 
 
 class Excuses:

@@ -9,12 +9,12 @@ it, and lists the started connections on every new link.
 
 from __future__ import annotations
 
+from ha.lib.machine import Local, Outbox
 from ha.lrm.core.resources import Resources
 from ha.lrm.model import codes
 from ha.lrm.model.peers import CONNECTD, RMD, STONITHD
 from ha.lrm.model.queue import DEFAULT_TIMEOUT_MS, RELOADS, STARTS, ResourceQueue, Task, timeout_ms
 from ha.lrm.msg import RunOperation
-from ha.machine import Local, Outbox
 from ha.remote.msg import ConnectionOperation, HoldConnections
 from ha.rmd.msg import StartWorker
 from ha.stonith.msg import DeviceOperation

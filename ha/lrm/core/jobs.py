@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+from ha.lib.machine import Execute, Level, Outbox
 from ha.lrm.core.forwarding import Forwarding
 from ha.lrm.core.slots import Slots
 from ha.lrm.model.execution import (
@@ -18,7 +19,6 @@ from ha.lrm.model.results import describe
 from ha.lrm.msg import (
     AgentChanged,
 )
-from ha.machine import Execute, Level, Outbox
 
 GUARD_MARGIN_MS = 5_000
 """If a runner has not finished this long after its agent's timeout, it is killed."""

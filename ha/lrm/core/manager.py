@@ -9,6 +9,26 @@ from collections import deque
 from msgspec.structs import replace
 
 from ha.cib.model.stop_chain import StopOrder
+from ha.lib.machine import (
+    Client,
+    Connected,
+    Effect,
+    Event,
+    Execute,
+    Finished,
+    Fired,
+    Instant,
+    Local,
+    Lost,
+    Message,
+    Outbox,
+    Received,
+    Remote,
+    Started,
+    Stopping,
+    Wall,
+    Wire,
+)
 from ha.lrm.core.activities import activities
 from ha.lrm.core.adoption import Adoption
 from ha.lrm.core.alerts import ALERT_TIMER, Alerts
@@ -62,26 +82,6 @@ from ha.lrm.msg import (
     RunDrill,
     RunOperation,
     WithdrawBeginnings,
-)
-from ha.machine import (
-    Client,
-    Connected,
-    Effect,
-    Event,
-    Execute,
-    Finished,
-    Fired,
-    Instant,
-    Local,
-    Lost,
-    Message,
-    Outbox,
-    Received,
-    Remote,
-    Started,
-    Stopping,
-    Wall,
-    Wire,
 )
 from ha.remote.msg import ConnectionLost, ConnectionOperationDone
 from ha.rmd.msg import StopResources

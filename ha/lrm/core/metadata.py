@@ -7,9 +7,9 @@ from collections import OrderedDict
 
 from msgspec import Struct
 
+from ha.lib.machine import Client, Local
 from ha.lrm.model.execution import MetadataRead, ReadMetadata
 from ha.lrm.msg import GetMetadata
-from ha.machine import Client, Local
 
 MAX_CACHED_AGENTS = 256
 """The size of the cache. The least recently used entry is dropped first."""

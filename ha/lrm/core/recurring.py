@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+from ha.lib.machine import Outbox
 from ha.lrm.core.jobs import Jobs
 from ha.lrm.core.resources import Resources
 from ha.lrm.core.slots import Slots
@@ -14,7 +15,6 @@ from ha.lrm.msg import (
     CancelOperation,
     RunOperation,
 )
-from ha.machine import Outbox
 
 
 class RecurringOperations:

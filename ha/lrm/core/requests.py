@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from collections import deque
 
+from ha.lib.machine import Outbox
 from ha.lrm.core.jobs import Jobs
 from ha.lrm.core.recurring import RecurringOperations
 from ha.lrm.core.resources import Resources
@@ -16,7 +17,6 @@ from ha.lrm.model.results import describe, refused_result
 from ha.lrm.msg import (
     RunOperation,
 )
-from ha.machine import Outbox
 
 URGENT_STOP = "the resource must be stopped immediately"
 

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 from ha.ccm.msg import ViewId
+from ha.lib.machine import Execute, Outbox
 from ha.lrm.model.execution import (
     KeepRecord,
 )
@@ -14,7 +15,6 @@ from ha.lrm.msg import (
     Resource,
     RunOperation,
 )
-from ha.machine import Execute, Outbox
 from ha.runner.model import NODE_STARTED_RECORD, VIEW_RECORD
 
 

@@ -17,6 +17,7 @@ import heapq
 from collections import deque
 from typing import Literal
 
+from ha.lib.machine import Outbox
 from ha.lrm.core.resources import Resources
 from ha.lrm.model.peers import CRMD
 from ha.lrm.model.queue import STOPS, Recurring, ResourceQueue, Task
@@ -24,7 +25,6 @@ from ha.lrm.model.results import refused_result
 from ha.lrm.msg import (
     RunOperation,
 )
-from ha.machine import Outbox
 
 MAX_STOPS = 64
 """The number of stops and demotes that may run at once."""

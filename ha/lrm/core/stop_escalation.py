@@ -16,13 +16,13 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ha.cib.language.values import is_true
+from ha.lib.machine import Execute, Outbox
 from ha.lrm.core.jobs import Jobs
 from ha.lrm.model import codes
 from ha.lrm.model.execution import AgentResult, EvidenceKept, GatherEvidence, KillProcesses, ProcessesKilled
 from ha.lrm.model.queue import CONFIRM, STOP, STOP_AGAIN, Task
 from ha.lrm.model.units import unit_name
 from ha.lrm.msg import Resource
-from ha.machine import Execute, Outbox
 
 MAX_RETRY_TIMEOUT_MS = 10_000
 """The longest timeout of the second stop and the monitor. It is short, because the processes are already killed."""

@@ -11,12 +11,12 @@ from __future__ import annotations
 
 from msgspec import Struct
 
+from ha.lib.machine import Execute, Instant, Outbox
 from ha.lrm.model import codes
 from ha.lrm.model.execution import FindProcess, ProcessFound, ProcessUnknown, UnwatchProcess, WatchProcess
 from ha.lrm.model.processes import pid_file
 from ha.lrm.model.queue import Recurring, RecurringKey, ResourceQueue
 from ha.lrm.msg import OperationResult
-from ha.machine import Execute, Instant, Outbox
 
 MIN_TRIGGER_GAP_MS = 1_000
 """The shortest time between two monitors that process exits trigger, for a healthy daemon whose pid keeps changing."""

@@ -11,9 +11,9 @@ from pathlib import Path
 
 import ha.runner
 from ha.cib.language.checks import Check
+from ha.lib.masking import mask
 from ha.lrm.model.classes import MAX_EXIT_REASON_LENGTH, clean
 from ha.lrm.model.execution import CheckResult, RunCheck
-from ha.masking import mask
 from ha.root import Root
 from ha.runner.check_commands import CommandError, find_command, script_obstacle
 from ha.runner.model import End, Job

@@ -16,12 +16,12 @@ from collections.abc import Collection
 from pathlib import Path
 from urllib.parse import quote
 
-from ha import system_calls
+from ha.lib import system_calls
+from ha.lib.masking import mask, mask_output
+from ha.lib.whole_file import drop_oldest
 from ha.lrm.io.cgroups import Cgroups
 from ha.lrm.model.execution import EvidenceKept, GatherEvidence, KillProcesses, ProcessesKilled
-from ha.masking import mask, mask_output
 from ha.root import Root
-from ha.whole_file import drop_oldest
 
 MARK = "HA_RESOURCE"
 MAX_ENVIRONMENT_BYTES = 262_144

@@ -8,7 +8,7 @@ import stat
 from pathlib import Path
 from urllib.parse import quote
 
-from ha import system_calls
+from ha.lib import system_calls
 from ha.lrm.io.units import UnitAdapter
 from ha.lrm.model.execution import FindProcess, ProcessEnded, ProcessFound, ProcessUnknown, WatchProcess
 from ha.runner.process import has_ended, start_ticks

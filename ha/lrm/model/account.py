@@ -5,10 +5,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from ha.lib.machine import Instant
 from ha.lrm.model.queue import Recurring, ResourceQueue, Task, timeout_ms
 from ha.lrm.model.tolerance import limit_of
 from ha.lrm.msg import Account, FailingCheck, OperationLine, RecurringLine
-from ha.machine import Instant
 
 
 def account_of(serial: int, queues: Iterable[ResourceQueue], now: Instant) -> Account:

@@ -6,8 +6,8 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Mapping
 
+from ha.lib.masking import RECIPIENT, STORED, mask_value
 from ha.lrm.msg import RunAlert
-from ha.masking import RECIPIENT, STORED, mask_value
 
 SHIPPED_PATHS: Mapping[str, str] = {
     name: f"/usr/lib/ha/share/heartbeat/resource.d/alerts/{name}" for name in ("mail", "webhook")

@@ -13,7 +13,7 @@ from html import escape
 from ha.cib.language.parse import parse_metadata
 from ha.cib.language.refusal import Refusal
 from ha.cib.language.xml_text import quoteattr
-from ha.masking import declared_secret
+from ha.lib.masking import declared_secret
 
 LSB_BEGIN = "### BEGIN INIT INFO"
 LSB_END = "### END INIT INFO"

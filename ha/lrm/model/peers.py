@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from ha.machine import Local
+from ha.lib.machine import Local
 
 CONNECTD = Local("connectd")
 CRMD = Local("crmd")

@@ -14,11 +14,11 @@ from collections import deque
 from msgspec import Struct, field
 from msgspec.structs import replace
 
+from ha.lib.machine import Instant, Local
 from ha.lrm.model import codes
 from ha.lrm.model.peers import CONNECTD, STONITHD
 from ha.lrm.model.records import RecurringRecord, ResourceRecord
 from ha.lrm.msg import ARRIVES_FROM, FailingCheck, OperationResult, Resource, RunOperation
-from ha.machine import Instant, Local
 
 DEFAULT_TIMEOUT_MS = 20_000
 """The timeout of a request that gives none. Source: Pacemaker's default-action-timeout."""

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from ha.cib.language.history import parse_transition_key
 from ha.cib.language.tolerance import IN_OPERATION, tolerated_timeouts
-from ha.log_events import TimeoutTolerated
+from ha.lib.log_events import TimeoutTolerated
 from ha.lrm.model import codes
 from ha.lrm.model.queue import Recurring, ResourceQueue, is_failure
 from ha.lrm.model.results import describe

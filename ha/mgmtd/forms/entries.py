@@ -15,7 +15,7 @@ from ha.client.proposals import InvalidChange
 from ha.config.form.mistakes import FormError, quoted
 from ha.config.form.reading import form_of
 from ha.config.validation import Finding
-from ha.masking import MASK
+from ha.lib.masking import MASK
 from ha.mgmtd.forms.model import Entries, FieldError, FormField, WebForm
 
 _GRAMMAR = {

@@ -16,7 +16,7 @@ from ha.client.editing.values import META, PARAMETERS
 from ha.config.agents import Agent, Metadata
 from ha.config.validation.parameters import needed_parameters
 from ha.config.validation.tree import Tree
-from ha.masking import STORED, is_secret_name
+from ha.lib.masking import STORED, is_secret_name
 from ha.mgmtd.forms.model import FormField, FormSection
 
 TAGS = {"params.": PARAMETERS, "meta.": META}

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from ha.client.proposals import Proposer
 from ha.client.secrets import masked_cib
 from ha.client.secrets.declared import declared_secrets
-from ha.masking import mask
+from ha.lib.masking import mask
 from ha.mgmtd.views import masked_history
 from ha.mgmtd.views.past_operations import PastOperation, past_operations
 from ha.mgmtd.views.resource_settings import ResourceSettings, resource_settings

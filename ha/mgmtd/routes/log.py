@@ -10,7 +10,7 @@ from litestar import MediaType, Response, Router, get
 from litestar.params import QueryParameter
 
 from ha.client.tokens import Role
-from ha.machine import Level
+from ha.lib.machine import Level
 from ha.mgmtd import documents
 from ha.mgmtd.blocking import RecentResults, Threads
 from ha.mgmtd.node import Node

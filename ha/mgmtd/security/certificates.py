@@ -16,9 +16,9 @@ from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 from msgspec import Struct
 
-from ha import whole_file
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.lib import whole_file
 from ha.mgmtd.security.certificate_files import CertificateFiles, certificate_files, default_certificate_files
 from ha.mgmtd.security.self_signed import self_signed
 from ha.mgmtd.settings import Settings

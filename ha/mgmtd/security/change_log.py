@@ -11,8 +11,8 @@ from http import HTTPStatus
 
 from ha.client.process.audit import AuditLog
 from ha.client.tokens import SECRET_PREFIX
-from ha.log_events import ChangeAnswered, ChangeRequested
-from ha.masking import mask
+from ha.lib.log_events import ChangeAnswered, ChangeRequested
+from ha.lib.masking import mask
 from ha.mgmtd.security.exchange import Exchange
 from ha.root import Root
 

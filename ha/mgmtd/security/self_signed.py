@@ -18,7 +18,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.crypto import fips
+from ha.lib.crypto import fips
 from ha.runner.places import SYSTEM_PATH
 
 MAX_COMMON_NAME = 64

@@ -12,7 +12,7 @@ from msgspec import Struct, field
 
 from ha.cib.language.values import is_true
 from ha.client.source.names import unknown_name
-from ha.reachability import reachable
+from ha.lib.reachability import reachable
 
 _KINDS = {"primitive": "primitive", "group": "group", "clone": "clone", "master": "clone", "bundle": "bundle"}
 

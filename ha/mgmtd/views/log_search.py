@@ -23,9 +23,9 @@ from ha.client.source.log_lines import parse
 from ha.client.source.member_evidence import evidence_of_members
 from ha.client.source.report_archive import Evidence
 from ha.ipc.client import NotConnected
+from ha.lib.machine import Level
+from ha.lib.masking import mask
 from ha.logd.model import LEVELS
-from ha.machine import Level
-from ha.masking import mask
 from ha.root import Root
 
 MAX_FILE_BYTES = 8 * 1024 * 1024

@@ -20,7 +20,7 @@ from ha.client.proposals import Proposal
 from ha.client.secrets.declared import DeclaredSecrets
 from ha.client.secrets.masked_cib import secrets_of
 from ha.config.form.preserved import RESOURCE_TAGS
-from ha.masking import STORED, mask, occurring
+from ha.lib.masking import STORED, mask, occurring
 from ha.root import Root
 
 

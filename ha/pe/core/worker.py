@@ -10,7 +10,7 @@ new request is for the same CIB generation.
 from __future__ import annotations
 
 from ha.cib.msg import CibCopy, CibGone, ReadCib
-from ha.machine import Connected, Effect, Event, Execute, Finished, Instant, Local, Lost, Machine, Outbox, Received
+from ha.lib.machine import Connected, Effect, Event, Execute, Finished, Instant, Local, Lost, Machine, Outbox, Received
 from ha.pe.model.requests import Decide, Decided
 from ha.pe.msg import Schedule, Scheduled
 

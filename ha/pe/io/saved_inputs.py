@@ -12,7 +12,7 @@ from itertools import islice
 from pathlib import Path
 from threading import Thread
 
-from ha import whole_file
+from ha.lib import whole_file
 from ha.pe.model.requests import Decide
 from ha.root import Root
 

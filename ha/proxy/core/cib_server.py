@@ -12,7 +12,7 @@ from ha.cib.language.parse import parse_own
 from ha.cib.language.refusal import Rc, Refusal
 from ha.cib.model.query import MAX_XPATH_LENGTH, is_direct, section
 from ha.cib.msg import Answer, Operation, Query, Write, Written
-from ha.escaping import printable
+from ha.lib.escaping import printable
 from ha.proxy.core import stock_schema
 from ha.proxy.core.calls import Call, Element, name_in, number_in, wrapped
 from ha.proxy.core.reading import read_cib

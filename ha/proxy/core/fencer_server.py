@@ -8,7 +8,7 @@ from collections.abc import Iterable
 
 from lxml import etree
 
-from ha.escaping import printable
+from ha.lib.escaping import printable
 from ha.proxy.core.calls import Call, Element, name_in, number_in, wrapped
 from ha.proxy.core.tasks import STONITHD, Ask, Asking, Task, Unanswered
 from ha.stonith.msg import FenceEvent, FenceHistory, GetFenceHistory

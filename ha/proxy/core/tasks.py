@@ -14,7 +14,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ha.cib.msg import StillWaiting
-from ha.machine import Local, Message, Outbox
+from ha.lib.machine import Local, Message, Outbox
 from ha.proxy.core.calls import Refused
 
 ATTRD, CIB, CRMD, STONITHD = Local("attrd"), Local("cib"), Local("crmd"), Local("stonithd")

@@ -12,7 +12,7 @@ proxy        serves Pacemaker's tools on the remote host
 
 from __future__ import annotations
 
-from ha.machine import Machine
+from ha.lib.machine import Machine
 from ha.remote.core.connectd import Connectd
 
 

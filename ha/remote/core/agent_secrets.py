@@ -9,10 +9,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
+from ha.lib.machine import Local, Outbox
+from ha.lib.masking import STORED, mask_output, secrets_in
 from ha.lrm.model.metadata import secret_parameters
 from ha.lrm.msg import GetMetadata, Metadata, Resource
-from ha.machine import Local, Outbox
-from ha.masking import STORED, mask_output, secrets_in
 from ha.remote.model.protocol import Executed
 
 WITHHELD = "the agent's message is withheld, because it may contain a stored secret; see the log of the remote node"

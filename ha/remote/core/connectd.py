@@ -7,11 +7,11 @@ from lxml import etree
 from msgspec.structs import replace
 
 from ha.ccm.msg import ViewId
+from ha.lib.machine import Connected, Effect, Event, Execute, Finished, Fired, Instant, Received, Started, Wall
 from ha.lrm.model.account import account_of
 from ha.lrm.model.admission import check_view
 from ha.lrm.model.results import refused_result
 from ha.lrm.msg import Account, CancelOperation, ForgetResource, GetAccount, Metadata, RunOperation
-from ha.machine import Connected, Effect, Event, Execute, Finished, Fired, Instant, Received, Started, Wall
 from ha.remote.core.connection import NOT_STARTED, Connection
 from ha.remote.core.context import CRMD, LRMD, Context
 from ha.remote.core.proxy.router import Proxy

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from ha.machine import Local, Outbox
+from ha.lib.machine import Local, Outbox
 from ha.remote.core.agent_secrets import AgentSecrets
 
 CRMD = Local("crmd")

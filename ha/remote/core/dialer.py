@@ -7,7 +7,7 @@ from collections.abc import Mapping
 
 from msgspec import Struct
 
-from ha.escaping import printable
+from ha.lib.escaping import printable
 from ha.remote.core.context import Context
 from ha.remote.core.link import Link
 from ha.remote.model import protocol

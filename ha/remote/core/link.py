@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ha.machine import Execute, Outbox
+from ha.lib.machine import Execute, Outbox
 from ha.remote.model import frames, protocol
 from ha.remote.model.channel import Close, Open, Read, Write
 

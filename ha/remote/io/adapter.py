@@ -9,7 +9,7 @@ import socket
 from functools import partial
 from pathlib import Path
 
-from ha.environment.settings import TLS_PRIORITIES, setting
+from ha.lib.environment.settings import TLS_PRIORITIES, setting
 from ha.remote.io import gnutls
 from ha.remote.io.key import KeyFileError, key_path, read_key
 from ha.remote.io.opening import Address, Opening

@@ -6,8 +6,8 @@ from __future__ import annotations
 import stat
 from pathlib import Path
 
-from ha.environment.settings import KEY_LOCATION, setting
 from ha.ipc.credentials import CLUSTER_GROUP
+from ha.lib.environment.settings import KEY_LOCATION, setting
 from ha.root import Root
 
 MAX_KEY_BYTES = 65_535

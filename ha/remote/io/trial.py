@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import contextlib
 
-from ha.machine import Finished
+from ha.lib.machine import Finished
 from ha.remote.io.adapter import ChannelAdapter
 from ha.remote.model.channel import Failed, Open
 from ha.root import Root

@@ -18,7 +18,7 @@ from ha.cib.language.history import Execution
 from ha.cib.language.parse import parse
 from ha.cib.language.refusal import Rc, Refusal
 from ha.cib.language.values import INT_MAX
-from ha.escaping import printable
+from ha.lib.escaping import printable
 from ha.lrm.msg import ExecutionStatus, Resource
 from ha.remote.model.frames import ProtocolError
 

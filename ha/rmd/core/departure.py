@@ -23,8 +23,8 @@ from enum import Enum
 
 from msgspec import Struct
 
-from ha.log_events import WorkerFailed
-from ha.machine import Execute, Instant, Local, Outbox
+from ha.lib.log_events import WorkerFailed
+from ha.lib.machine import Execute, Instant, Local, Outbox
 from ha.rmd.core.actions import EndWorkers, RecordStopRequest, ReleaseWatchdogLease, ResetMachine
 from ha.rmd.model import CRMD, HARESOURCES, LRMD, Escalation
 from ha.rmd.msg import LeaveCluster, StopResources

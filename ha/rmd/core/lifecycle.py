@@ -12,7 +12,7 @@ from typing import TypeAlias
 
 from msgspec import Struct
 
-from ha.machine import Connected, Effect, Instant, Outbox
+from ha.lib.machine import Connected, Effect, Instant, Outbox
 from ha.rmd.core.departure import Departure, Managers, Phase
 from ha.rmd.core.reload import Reload, ReloadPhase
 from ha.rmd.model import Escalation

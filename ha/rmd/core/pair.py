@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 LATENESS_TOLERANCE_MS = 50
 """If rmd sends its own heartbeat later than this, it was stalled, and that time does not count against apphbd."""

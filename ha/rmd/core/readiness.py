@@ -14,7 +14,7 @@ from collections.abc import Sequence
 
 from msgspec import Struct
 
-from ha.machine import Instant
+from ha.lib.machine import Instant
 from ha.rmd.core.restarts import WELL_MS
 
 START_TIMEOUT_MS = 60_000

@@ -18,7 +18,7 @@ from typing import Literal, TypeAlias
 from msgspec import Struct, field
 
 from ha.apphbd.msg import ClientEvent
-from ha.machine import Effect, Execute, Instant, Outbox
+from ha.lib.machine import Effect, Execute, Instant, Outbox
 from ha.rmd.core.lifecycle import TimePassed
 from ha.rmd.model.recoverymgrd import RecoveryAction
 

@@ -15,7 +15,7 @@ from __future__ import annotations
 
 from enum import Enum
 
-from ha.machine import Execute, Instant, Outbox
+from ha.lib.machine import Execute, Instant, Outbox
 from ha.rmd.core.actions import ExecuteNewImage, KillCheck, StartCheck
 
 CHECK_TIMEOUT_MS = 60_000

@@ -12,7 +12,7 @@ from enum import Enum
 
 from msgspec import Struct
 
-from ha.machine import Instant
+from ha.lib.machine import Instant
 from ha.rmd.model import MGMTD, Escalation, Recovery
 
 FIRST_DELAY_MS = 50

@@ -11,7 +11,7 @@ last, and gets a warning.
 
 from __future__ import annotations
 
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 START_AWAITED_MS = 2_000
 """If no start request follows a stop within this time, the stop was not part of a restart."""

@@ -7,7 +7,7 @@ import grp
 import os
 import pwd
 
-from ha.directives import ConfigError
+from ha.lib.directives import ConfigError
 from ha.rmd.model.recoverymgrd import Account, RecoveryAction, RecoveryStanza
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import time
 
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 
 def now() -> Instant:

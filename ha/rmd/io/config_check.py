@@ -17,11 +17,11 @@ from collections.abc import Callable, Iterable, Iterator, MutableMapping
 from functools import partial
 from pathlib import Path
 
-from ha import system_calls
 from ha.apphbd.daemon import check_device, check_watchdog
 from ha.apphbd.io import in_force
 from ha.apphbd.io.settings import read_settings as read_apphbd_settings
-from ha.directives import ConfigError
+from ha.lib import system_calls
+from ha.lib.directives import ConfigError
 from ha.rmd.io.configuration import read_settings
 from ha.rmd.io.directories import DirectoryError, check_root_name, check_space, prepare, stanzas
 from ha.rmd.io.layer import check_layer

@@ -7,13 +7,13 @@ import sys
 
 from msgspec.structs import replace
 
-from ha.directives import ConfigError
+from ha.lib.directives import ConfigError
+from ha.lib.whole_file import config_text
 from ha.rmd.io.accounts import find_account
 from ha.rmd.io.mode import haresources_mode
 from ha.rmd.model import Reset, Settings, read_rmd_cf
 from ha.rmd.model.recoverymgrd import read_recoverymgrd_conf
 from ha.root import Root
-from ha.whole_file import config_text
 
 
 def read_node_settings(root: Root) -> Settings:

@@ -17,7 +17,7 @@ import os
 import subprocess
 import sys
 
-from ha import whole_file
+from ha.lib import whole_file
 from ha.rmd.io.mode import cluster_layer
 from ha.rmd.io.systemd import VARIABLES as SYSTEMD_VARIABLES
 from ha.root import Root

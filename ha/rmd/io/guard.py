@@ -22,8 +22,8 @@ from ha.apphbd.msg import (
     Watchdog,
 )
 from ha.ipc.codec import CodecError
-from ha.log_events import WorkerFailed
-from ha.machine import Instant, Message
+from ha.lib.log_events import WorkerFailed
+from ha.lib.machine import Instant, Message
 from ha.rmd.core.pair import PairWatch
 from ha.rmd.io import clock, evidence
 from ha.rmd.io.lease import LeaseKeeper

@@ -15,8 +15,8 @@ import time
 from collections.abc import Sequence
 from typing import NoReturn
 
-from ha import system_calls
-from ha.directives import ConfigError
+from ha.lib import system_calls
+from ha.lib.directives import ConfigError
 from ha.rmd.core.handover import FormerWorker, Handover, from_text, to_text
 from ha.rmd.io.takeover import GENERATIONS_VARIABLE, package_path
 from ha.root import Root

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from supervisor.states import ProcessStates
 
-from ha.machine import Instant
+from ha.lib.machine import Instant
 from ha.rmd.io import clock
 from ha.rmd.io.log import Log
 from ha.rmd.io.process import Worker

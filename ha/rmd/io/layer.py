@@ -7,8 +7,8 @@ import contextlib
 import os
 from collections.abc import Mapping
 
-from ha import whole_file
-from ha.directives import ConfigError
+from ha.lib import whole_file
+from ha.lib.directives import ConfigError
 from ha.rmd.io.mode import asks_for_haresources, cluster_layer, configured_layer, node_name_at_start
 from ha.rmd.io.pidfile import holder
 from ha.rmd.model import worker_function

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from ha.apphbd.io import lease_file
 from ha.apphbd.msg import LEASE_MS, Lease
-from ha.machine import Instant, Local
+from ha.lib.machine import Instant, Local
 from ha.rmd.io import clock
 from ha.rmd.io.log import Log
 from ha.rmd.io.pair import Channel

@@ -13,9 +13,9 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from ha import whole_file
 from ha.apphbd.io.stderr import to_stderr
 from ha.ipc import disk_files
+from ha.lib import whole_file
 from ha.root import Root
 from ha.runner.model import NODE_STARTED_RECORD, STARTED_DEVICES_RECORD, VIEW_RECORD
 from ha.runner.spool import Spool

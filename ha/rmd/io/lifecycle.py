@@ -15,8 +15,8 @@ from supervisor.medusa import asyncore_25 as asyncore
 from supervisor.states import SupervisorStates
 
 from ha.apphbd.io import registrations
-from ha.log_events import NodeResetting
-from ha.machine import Execute, Local, Note, Send
+from ha.lib.log_events import NodeResetting
+from ha.lib.machine import Execute, Local, Note, Send
 from ha.rmd.core import actions
 from ha.rmd.core.lifecycle import (
     CheckFinished,

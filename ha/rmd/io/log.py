@@ -13,9 +13,9 @@ from collections.abc import Callable
 from supervisor.loggers import LevelsByName, Logger
 
 from ha.ipc.journal import Journal
-from ha.log_events import LogEvent, fields_of
+from ha.lib.log_events import LogEvent, fields_of
+from ha.lib.machine import Level, Note
 from ha.logd.msg import SEVERITY
-from ha.machine import Level, Note
 from ha.rmd.io import clock
 
 _LEVELS: dict[int, Level] = {LevelsByName.WARN: "warning", LevelsByName.ERRO: "error", LevelsByName.CRIT: "critical"}

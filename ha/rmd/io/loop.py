@@ -24,7 +24,7 @@ from supervisor.supervisord import Supervisor
 
 from ha.apphbd.io.realtime import become_ordinary
 from ha.ipc.journal import Journal
-from ha.machine import Instant
+from ha.lib.machine import Instant
 from ha.rmd.core.handover import Handover, rounds
 from ha.rmd.core.lifecycle import Mode, StopRequested
 from ha.rmd.io import clock, evidence, handover, image

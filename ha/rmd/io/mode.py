@@ -6,9 +6,9 @@ from __future__ import annotations
 import os
 from typing import Literal, TypeAlias
 
-from ha.directives import FALSE_WORDS, Directive, directives
+from ha.lib.directives import FALSE_WORDS, Directive, directives
+from ha.lib.saved_text import MAX_CONFIG_BYTES, ConfigError, decoded_with_raw_bytes
 from ha.root import Root, layer_in_use
-from ha.saved_text import MAX_CONFIG_BYTES, ConfigError, decoded_with_raw_bytes
 
 ClusterLayer: TypeAlias = Literal["heartbeat", "corosync"]
 

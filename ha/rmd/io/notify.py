@@ -17,7 +17,7 @@ from pathlib import Path
 
 from ha.apphbd.io.ancestry import descends
 from ha.apphbd.msg import ExpectProgram, Promised
-from ha.directives import ConfigError
+from ha.lib.directives import ConfigError
 from ha.rmd.model.notify import NotifySettings
 from ha.root import Root
 

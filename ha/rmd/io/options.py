@@ -28,9 +28,10 @@ from supervisor.process import Subprocess
 from supervisor.states import SupervisorStates
 from supervisor.supervisord import Supervisor
 
-from ha import whole_file
 from ha.apphbd.io.stderr import to_stderr
-from ha.directives import ConfigError
+from ha.lib import whole_file
+from ha.lib.directives import ConfigError
+from ha.lib.saved_text import INI_COMMENT
 from ha.rmd.io import child, gateway, mgmtd
 from ha.rmd.io.directories import stanza_folders
 from ha.rmd.io.layer import check_entry_points
@@ -41,7 +42,6 @@ from ha.rmd.model import CRMD, recovery, worker_function
 from ha.rmd.model.control import CLIENT_CONFIGURATION, SOCKET
 from ha.rmd.model.notify import NotifySettings, notify_settings, refuse_for_worker
 from ha.root import Root, shipped
-from ha.saved_text import INI_COMMENT
 
 CONFIGURATION = "supervisord.conf"
 LOG = "rmd.log"

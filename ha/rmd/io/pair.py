@@ -13,7 +13,7 @@ from ha.apphbd.io.pulse import make_page
 from ha.apphbd.msg import Beat
 from ha.ipc import codec
 from ha.ipc.limits import MAX_DATAGRAM_BYTES
-from ha.machine import Instant, Message
+from ha.lib.machine import Instant, Message
 from ha.rmd.model import APPHBD, Settings
 
 BUSY_DEADLINE_MS = 8_000

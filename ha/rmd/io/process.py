@@ -23,8 +23,8 @@ from supervisor.process import Subprocess
 from supervisor.states import RUNNING_STATES, ProcessStates
 
 from ha.apphbd.io.realtime import hurry, slow_down
-from ha.log_events import WorkerFailed, WorkerReady
-from ha.machine import Instant
+from ha.lib.log_events import WorkerFailed, WorkerReady
+from ha.lib.machine import Instant
 from ha.rmd.core.handover import FormerWorker
 from ha.rmd.core.restarts import Exit, Response, Restarts
 from ha.rmd.io import child, clock, image

@@ -11,7 +11,7 @@ from collections.abc import Callable
 
 from supervisor.states import ProcessStates
 
-from ha.machine import Instant
+from ha.lib.machine import Instant
 from ha.rmd.core.departure import Phase
 from ha.rmd.core.lifecycle import Mode, WorkerGivenUp
 from ha.rmd.core.readiness import START_TIMEOUT_MS, Starter, complete_at

@@ -18,9 +18,9 @@ from typing import NoReturn
 
 from supervisor.options import decode_wait_status
 
-from ha import system_calls
 from ha.apphbd.msg import ClientEvent
-from ha.machine import Execute, Instant, Note
+from ha.lib import system_calls
+from ha.lib.machine import Execute, Instant, Note
 from ha.rmd.core.lifecycle import TimePassed
 from ha.rmd.core.recoveries import EndScript, Key, KillProcess, ProcessEnded, Recoveries, RunScript, ScriptEnded
 from ha.rmd.io import child, clock

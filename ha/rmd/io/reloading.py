@@ -18,7 +18,7 @@ from msgspec import Struct
 from ha.ccm.msg import GetMembership, MembershipEvent
 from ha.crm.msg import GetState, State
 from ha.ipc.client import Connection, NotConnected
-from ha.machine import Message
+from ha.lib.machine import Message
 from ha.rmd.core.readiness import START_TIMEOUT_MS
 from ha.rmd.core.reload import CHECK_TIMEOUT_MS
 from ha.rmd.io import clock, pidfile

@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 from supervisor.states import getProcessStateDescription
 
-from ha.machine import Client, Connected, Instant, Local, Message
+from ha.lib.machine import Client, Connected, Instant, Local, Message
 from ha.rmd.io import clock
 from ha.rmd.io.lease import LeaseKeeper
 from ha.rmd.io.lifecycle import LifecycleRunner

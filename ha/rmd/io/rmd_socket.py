@@ -6,7 +6,7 @@ from __future__ import annotations
 import os
 
 from ha.apphbd.io.links import Host, MessageSocket
-from ha.machine import Client, Local, Message
+from ha.lib.machine import Client, Local, Message
 from ha.rmd.io import clock
 from ha.root import Root
 

@@ -13,8 +13,8 @@ import select
 import signal
 import time
 
-from ha import system_calls
 from ha.apphbd.io import lease_file
+from ha.lib import system_calls
 from ha.rmd.io import clock, pidfile
 from ha.root import Root
 

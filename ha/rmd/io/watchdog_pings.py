@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 
 class WatchdogPings:

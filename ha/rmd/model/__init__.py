@@ -26,7 +26,7 @@ from enum import Enum
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ha.directives import ConfigError, directives, milliseconds
+from ha.lib.directives import ConfigError, directives, milliseconds
 from ha.rmd.model.recoverymgrd import RecoveryAction
 
 APPHBD = "apphbd"

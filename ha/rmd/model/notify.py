@@ -17,7 +17,7 @@ from typing import Literal
 
 from msgspec import Struct
 
-from ha.directives import ConfigError
+from ha.lib.directives import ConfigError
 from ha.rmd.model import is_number
 
 Access = Literal["none", "main", "all"]

@@ -26,7 +26,7 @@ from collections.abc import Iterator
 
 from msgspec import Struct
 
-from ha.directives import FALSE_WORDS, TRUE_WORDS, ConfigError, refuse_large
+from ha.lib.directives import FALSE_WORDS, TRUE_WORDS, ConfigError, refuse_large
 
 MAX_ACTIONS = 64
 MAX_ARGUMENT_LENGTH = 1000

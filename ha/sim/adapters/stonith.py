@@ -11,8 +11,8 @@ from collections.abc import Callable
 
 from msgspec import Struct
 
+from ha.lib.sbd.model import Daemon
 from ha.runner.model import Adopted, AdoptedJob
-from ha.sbd.model import Daemon
 from ha.sim.host import Host
 from ha.sim.power import SwitchOutcome
 from ha.sim.process import Process

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from ha.machine import Effect
+from ha.lib.machine import Effect
 from ha.sim.agenda import MS
 from ha.sim.agents import AgentCall, State
 from ha.sim.computer import Computer

@@ -8,7 +8,7 @@ from functools import partial
 
 from ha.attrd.msg import UpdateAttribute
 from ha.cib.msg import Write, Written
-from ha.machine import Message
+from ha.lib.machine import Message
 from ha.sim import worker_faults
 from ha.sim.agenda import MS
 from ha.sim.agents import Misbehaviour

@@ -20,7 +20,7 @@ from msgspec import Struct
 
 from ha.heartbeat.msg import Deliver, Transmit
 from ha.ipc import codec
-from ha.machine import Effect, Event, Execute, Fence, Finished, Fired, Keep, Persist, Received, Send, Wire
+from ha.lib.machine import Effect, Event, Execute, Fence, Finished, Fired, Keep, Persist, Received, Send, Wire
 from ha.sim.process import Process
 from ha.sim.world import Watcher
 

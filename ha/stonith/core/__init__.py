@@ -57,7 +57,7 @@ Rules
 
 from __future__ import annotations
 
-from ha.machine import Machine
+from ha.lib.machine import Machine
 from ha.stonith.core.manager import FenceManager
 
 

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from ha.ccm.msg import MembershipEvent
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 
 class Absences:

@@ -12,7 +12,7 @@ may have switched off for repair.
 from __future__ import annotations
 
 from ha.ccm.msg import View
-from ha.machine import Outbox
+from ha.lib.machine import Outbox
 from ha.stonith.core.cluster import CRMD
 from ha.stonith.core.coordinator import Coordinator
 from ha.stonith.core.device_tests import CALL_TIMEOUT_MS

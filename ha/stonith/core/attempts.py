@@ -14,7 +14,7 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
-from ha.machine import Outbox, Remote
+from ha.lib.machine import Outbox, Remote
 from ha.stonith.core.cluster import Cluster
 from ha.stonith.core.device_calls import DeviceCalls
 from ha.stonith.core.plan import attempt_limit_ms, executors, make_plan, step_timeout_ms

@@ -6,7 +6,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ha.cib.language.node_names import node_key
-from ha.machine import Client, Message, Outbox
+from ha.lib.machine import Client, Message, Outbox
 from ha.stonith.core.absent_peer import AbsentPeer
 from ha.stonith.core.cluster import EVERY_STONITHD, Cluster
 from ha.stonith.core.coordinator import Coordinator

@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from ha.ccm.msg import LayerSettings, View, ViewId, ViewUsed, lives
-from ha.machine import Everyone, Instant, Local, Outbox, Persist
+from ha.lib.machine import Everyone, Instant, Local, Outbox, Persist
 from ha.stonith.model.records import VIEW, RecordError, decode, encode
 
 CRMD = Local("crmd")

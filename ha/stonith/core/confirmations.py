@@ -7,7 +7,7 @@ from collections import OrderedDict
 
 from msgspec.structs import replace
 
-from ha.machine import Instant, Outbox
+from ha.lib.machine import Instant, Outbox
 from ha.stonith.core.request import Requester, answer, request_key
 from ha.stonith.msg import FenceAction, Fenced
 

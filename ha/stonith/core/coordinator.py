@@ -13,8 +13,8 @@ from msgspec.structs import replace
 
 from ha.cib.language.node_names import node_key
 from ha.cib.msg import Answer
-from ha.log_events import FencingFailed, FencingRequested, NodeFenced
-from ha.machine import Local, Outbox
+from ha.lib.log_events import FencingFailed, FencingRequested, NodeFenced
+from ha.lib.machine import Local, Outbox
 from ha.stonith.core.attempts import Attempts
 from ha.stonith.core.cluster import CRMD, EVERY_STONITHD, Cluster
 from ha.stonith.core.confirmations import Confirmations

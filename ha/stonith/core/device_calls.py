@@ -17,8 +17,8 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
-from ha.log_events import NodeFenced
-from ha.machine import Execute, Instant, Outbox, Remote
+from ha.lib.log_events import NodeFenced
+from ha.lib.machine import Execute, Instant, Outbox, Remote
 from ha.stonith.core.cluster import CRMD, EVERY_STONITHD, Cluster
 from ha.stonith.core.executor import Executor, Priority, Task
 from ha.stonith.core.history import FenceLog

@@ -6,7 +6,7 @@ from __future__ import annotations
 from functools import partial
 
 from ha.cib.language.node_names import node_key
-from ha.machine import Client, Outbox
+from ha.lib.machine import Client, Outbox
 from ha.stonith.core.executor import Executor, OnEnd, Task
 from ha.stonith.core.host_checks import HostCheck, HostChecks
 from ha.stonith.core.registry import Registry

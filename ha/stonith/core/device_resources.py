@@ -8,7 +8,7 @@ location constraints allow may use it for fencing.
 from __future__ import annotations
 
 from ha.cib.language.history import GENERIC_ERROR, NOT_INSTALLED, NOT_RUNNING, OK, UNIMPLEMENTED
-from ha.machine import Local, Outbox
+from ha.lib.machine import Local, Outbox
 from ha.stonith.core.executor import Executor, Priority, Task
 from ha.stonith.core.registry import Registry
 from ha.stonith.core.started_devices import StartedDevices

@@ -20,7 +20,7 @@ from typing import Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ha.machine import Execute, Instant, Outbox, Persist
+from ha.lib.machine import Execute, Instant, Outbox, Persist
 from ha.stonith.core.cluster import EVERY_STONITHD, Cluster
 from ha.stonith.core.executor import Executor, Task
 from ha.stonith.core.registry import Registry

@@ -20,7 +20,7 @@ from functools import partial
 from msgspec import Struct
 
 from ha.ccm.msg import ViewId
-from ha.machine import Execute, Fence, Instant, Outbox
+from ha.lib.machine import Execute, Fence, Instant, Outbox
 from ha.stonith.core.permits import Permits
 from ha.stonith.core.registry import Registry
 from ha.stonith.model.device import Device

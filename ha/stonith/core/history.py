@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from ha.machine import Outbox, Persist
+from ha.lib.machine import Outbox, Persist
 from ha.stonith.model.records import HISTORY, History, RecordError, decode, encode
 from ha.stonith.msg import FenceEvent
 

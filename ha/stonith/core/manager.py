@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from ha.ccm.msg import LayerSettings, MembershipEvent, ViewProof
 from ha.cib.msg import Answer, Changed, Subscribe
 from ha.heartbeat.msg import ModuleStatus, PowerIsOff, SilentNodes
-from ha.machine import (
+from ha.lib.machine import (
     Client,
     Connected,
     Effect,

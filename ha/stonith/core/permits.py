@@ -15,7 +15,7 @@ from collections.abc import Callable
 from msgspec import Struct
 
 from ha.ccm.msg import GetViewProof, ViewId, ViewProof
-from ha.machine import Instant, Local, Outbox
+from ha.lib.machine import Instant, Local, Outbox
 
 CCM = Local("ccm")
 TIMER = "permit"

@@ -21,8 +21,8 @@ from typing import Literal
 from msgspec import Struct
 
 from ha.heartbeat.msg import DetectPowerOff, PowerIsOff, SilentNode, SilentNodes
-from ha.log_events import PowerStatus
-from ha.machine import Instant, Local, Outbox
+from ha.lib.log_events import PowerStatus
+from ha.lib.machine import Instant, Local, Outbox
 from ha.stonith.core.cluster import EVERY_STONITHD, Cluster
 from ha.stonith.core.device_tests import DeviceTests
 from ha.stonith.core.executor import Executor, Task

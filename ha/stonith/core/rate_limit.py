@@ -8,7 +8,7 @@ instance of a resource, so it is fenced without delay. An operator's request is 
 
 from __future__ import annotations
 
-from ha.machine import Instant, Outbox
+from ha.lib.machine import Instant, Outbox
 from ha.stonith.core.cluster import Cluster
 from ha.stonith.core.registry import Registry
 

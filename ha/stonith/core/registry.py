@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from ha.cib.msg import Answer, Changed, Query, Version
-from ha.machine import Execute, Instant, Local, Outbox
+from ha.lib.machine import Execute, Instant, Local, Outbox
 from ha.stonith.core.sbd_reports import SbdReports
 from ha.stonith.core.watchdogs import Watchdogs
 from ha.stonith.model.change import may_concern

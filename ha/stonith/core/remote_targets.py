@@ -17,7 +17,7 @@ from ha.cib.language.history import SESSION
 from ha.cib.language.node_names import is_same_node
 from ha.cib.language.parse import parse_own
 from ha.cib.msg import Answer, Query
-from ha.machine import Instant, Outbox
+from ha.lib.machine import Instant, Outbox
 from ha.stonith.core.registry import CIB
 from ha.stonith.core.request import Request
 from ha.stonith.msg import RemoteTarget

@@ -16,7 +16,7 @@ from functools import partial
 
 from msgspec import Struct
 
-from ha.machine import Instant, Outbox, Remote
+from ha.lib.machine import Instant, Outbox, Remote
 from ha.stonith.core.absences import Absences
 from ha.stonith.core.cluster import Cluster
 from ha.stonith.core.permits import Permits

@@ -19,7 +19,7 @@ from __future__ import annotations
 
 from functools import partial
 
-from ha.machine import Execute, Instant, Local, Outbox
+from ha.lib.machine import Execute, Instant, Local, Outbox
 from ha.stonith.core.cluster import Cluster
 from ha.stonith.core.permits import MAX_AGE_MS, Permits
 from ha.stonith.core.registry import Registry

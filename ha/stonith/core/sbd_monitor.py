@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from ha.machine import Execute, Outbox
+from ha.lib.machine import Execute, Outbox
 from ha.stonith.core.plan import sbd_devices_for
 from ha.stonith.core.registry import Registry
 from ha.stonith.core.sbd_slot_reader import SlotReader

@@ -23,7 +23,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from ha.ccm.msg import View, ViewId, lives
-from ha.machine import Instant, Outbox, Persist, Remote
+from ha.lib.machine import Instant, Outbox, Persist, Remote
 from ha.stonith.core.cluster import CRMD, EVERY_STONITHD
 from ha.stonith.model.device import Device
 from ha.stonith.model.records import SBD, KnownSbdReports, RecordError, decode, encode

@@ -9,8 +9,8 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from ha.machine import Execute, Instant, Outbox
-from ha.sbd.model import Daemon
+from ha.lib.machine import Execute, Instant, Outbox
+from ha.lib.sbd.model import Daemon
 from ha.stonith.model.sbd import SeenWatchers
 from ha.stonith.model.sbd_slot import ReadSbdSlotName
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from ha.machine import Everyone, Execute, Outbox, Remote
+from ha.lib.machine import Everyone, Execute, Outbox, Remote
 from ha.stonith.core.cluster import EVERY_STONITHD
 from ha.stonith.model.execution import KeepFenceRecord
 from ha.stonith.model.records import REGISTERED, Registered, decode, encode

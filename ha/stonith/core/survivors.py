@@ -20,8 +20,8 @@ from collections.abc import Callable, Sequence
 
 from msgspec import Struct
 
-from ha.log_events import FencingFailed
-from ha.machine import Instant, Outbox, Remote
+from ha.lib.log_events import FencingFailed
+from ha.lib.machine import Instant, Outbox, Remote
 from ha.stonith.core.cluster import CRMD, EVERY_STONITHD, Cluster
 from ha.stonith.core.history import FenceLog
 from ha.stonith.core.registry import Registry

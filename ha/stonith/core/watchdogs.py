@@ -18,7 +18,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ha.ccm.msg import View, ViewId, lives
-from ha.machine import Outbox, Persist, Remote
+from ha.lib.machine import Outbox, Persist, Remote
 from ha.stonith.core.cluster import EVERY_STONITHD
 from ha.stonith.model.records import WATCHDOGS, KnownWatchdogs, RecordError, decode, encode
 from ha.stonith.msg import ROLL_CALL, RunDevice, SelfFencer, SelfFencers

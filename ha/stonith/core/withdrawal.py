@@ -12,7 +12,7 @@ have saved the reports that came before it. They cannot report that their disk h
 
 from __future__ import annotations
 
-from ha.machine import Outbox, Remote
+from ha.lib.machine import Outbox, Remote
 from ha.stonith.core.cluster import CRMD, Cluster
 from ha.stonith.core.watchdogs import Watchdogs
 from ha.stonith.msg import DeviceRan, RunDevice, WithdrawalStored

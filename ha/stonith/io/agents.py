@@ -13,8 +13,8 @@ import uuid
 from collections.abc import Collection, Mapping
 from pathlib import Path
 
-from ha.environment.files import read_environment
-from ha.masking import secrets_in
+from ha.lib.environment.files import read_environment
+from ha.lib.masking import secrets_in
 from ha.root import Root
 from ha.runner.model import End, Job
 from ha.runner.output import masked, secrets_of, spooled_job

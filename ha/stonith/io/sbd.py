@@ -6,11 +6,11 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
+from ha.lib.saved_text import ConfigError
+from ha.lib.sbd.header import read_slot_name, read_timeouts_s
+from ha.lib.sbd.settings import SbdSettings, read_sbd_settings
+from ha.lib.sbd.watchers import find_daemon
 from ha.root import Root
-from ha.saved_text import ConfigError
-from ha.sbd.header import read_slot_name, read_timeouts_s
-from ha.sbd.settings import SbdSettings, read_sbd_settings
-from ha.sbd.watchers import find_daemon
 from ha.shell.loop import Loop
 from ha.stonith.model.sbd import FENCE_SBD, FindSbdWatchers, SbdWatchers
 from ha.stonith.model.sbd_lease import ReadSbdSetup, SbdSetup

@@ -9,7 +9,7 @@ from msgspec import Struct
 from ha.cib.language import parse
 from ha.cib.language.refusal import Refusal
 from ha.cib.language.values import is_true
-from ha.masking import declared_secret
+from ha.lib.masking import declared_secret
 from ha.stonith.model.device import PORT
 
 MAX_NAMES = 1_000

@@ -6,7 +6,7 @@ from __future__ import annotations
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ha.sbd.model import Daemon, WatchedSlot, disks_needed
+from ha.lib.sbd.model import Daemon, WatchedSlot, disks_needed
 from ha.stonith.model.configuration import Configuration
 from ha.stonith.model.device import Device
 from ha.stonith.model.sbd_lease import SbdSetup

@@ -15,7 +15,7 @@ from collections.abc import Mapping
 
 from msgspec import Struct
 
-from ha.sbd.model import WatchedSlot
+from ha.lib.sbd.model import WatchedSlot
 from ha.stonith.model.device import FENCE_LEGACY, PLUGIN_TARGET, PORT, AgentCapabilities, Device, split_outlets
 from ha.stonith.model.sbd import FENCE_SBD
 

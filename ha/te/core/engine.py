@@ -29,7 +29,20 @@ from msgspec import Struct
 
 from ha.cib.language.history import TransitionKey
 from ha.cib.language.scores import INFINITY
-from ha.machine import Connected, Effect, Event, Fired, Instant, Local, Lost, Outbox, Received, Started, Stopping, Wall
+from ha.lib.machine import (
+    Connected,
+    Effect,
+    Event,
+    Fired,
+    Instant,
+    Local,
+    Lost,
+    Outbox,
+    Received,
+    Started,
+    Stopping,
+    Wall,
+)
 from ha.te.core.gates import Candidate, Gates
 from ha.te.model import Action, Graph, GraphError, Synapse, read_graph
 from ha.te.msg import (

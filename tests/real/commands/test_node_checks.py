@@ -8,7 +8,7 @@ import signal
 
 import pytest
 
-from ha import system_calls
+from ha.lib import system_calls
 from tests.real.support import cluster
 from tests.real.support.waiting import wait_for
 

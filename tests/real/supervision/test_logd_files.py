@@ -15,8 +15,8 @@ import pytest
 
 from ha.ipc import codec
 from ha.ipc.client import Connection
+from ha.lib.machine import Level, Message
 from ha.logd.msg import RECORDS_SOCKET, GetLevels, Levels, Record, Reopen, SetLevel
-from ha.machine import Level, Message
 from tests.real.support.rmd_node import Node
 from tests.real.support.waiting import wait_for
 

@@ -14,10 +14,10 @@ from ha.ccm.core import build as ccm
 from ha.cib.core import build as cib
 from ha.crm.core import build as crmd
 from ha.heartbeat.core import build as heartbeat
+from ha.lib.machine import Machine
+from ha.lib.recording import Header, read
 from ha.lrm.core import build as lrmd
-from ha.machine import Machine
 from ha.pe.core import build as pengine
-from ha.recording import Header, read
 from ha.sim.replay import replay
 from ha.stonith.core import build as stonithd
 from ha.te.core import build as tengine

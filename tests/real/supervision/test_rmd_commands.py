@@ -19,7 +19,7 @@ from ha.ipc import codec
 from ha.ipc.client import Connection, NotConnected
 from ha.ipc.frames import frame
 from ha.ipc.hello import PROTOCOL, Hello
-from ha.machine import Message
+from ha.lib.machine import Message
 from ha.rmd.msg import GetWorkers, LeaveCluster, ResetNode, StartWorker, StopWorker, Workers
 from tests.real.support.rmd_node import Node, alive, children_of, stat_of, title_of
 from tests.real.support.waiting import wait_for

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from ha.apphbd.model.starvation import MAX_DEADLINES
-from ha.machine import Arm, Fired, Started
+from ha.lib.machine import Arm, Fired, Started
 from ha.shell import BeatTimes, run_worker
 from tests.real.support.rmd_node import Node
 from tests.real.support.waiting import wait_for

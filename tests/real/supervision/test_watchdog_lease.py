@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from ha.apphbd.io import lease_file
-from ha.machine import Instant
+from ha.lib.machine import Instant
 from ha.rmd.msg import ReleaseLease, RenewLease, WatchdogArmed
 from tests.real.supervision.test_mutual_supervision import BEATING, await_new_rmd
 from tests.real.support.lrm_node import WorkerLink

@@ -19,8 +19,8 @@ from ha.ipc import codec
 from ha.ipc.frames import FrameReader, frame
 from ha.ipc.hello import PROTOCOL, Hello, Welcome
 from ha.ipc.limits import MAX_FRAME_BYTES
+from ha.lib.machine import Message
 from ha.lrm.msg import OperationResult, Resource, RunOperation
-from ha.machine import Message
 from ha.root import Root
 from ha.runner.process import kill_session
 from ha.runner.spool import Spool

@@ -19,7 +19,7 @@ from ha.ipc import codec
 from ha.ipc.frames import FrameReader, frame
 from ha.ipc.hello import PROTOCOL, Hello, Welcome
 from ha.ipc.limits import MAX_FRAME_BYTES
-from ha.machine import Message
+from ha.lib.machine import Message
 from ha.root import Root
 from tests.real.support.lrm_node import WorkerLink
 

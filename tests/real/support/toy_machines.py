@@ -7,7 +7,7 @@ import signal
 from dataclasses import dataclass, field
 
 from ha.crm.msg import Done, FailResource, GetState, State
-from ha.machine import (
+from ha.lib.machine import (
     Arm,
     Client,
     Connected,

@@ -9,7 +9,7 @@ from __future__ import annotations
 import pytest
 
 from ha.crm import msg as crm
-from ha.machine import Message, Received, Remote, Send, Stopping
+from ha.lib.machine import Message, Received, Remote, Send, Stopping
 from tests.scenarios.crm.policy import decide
 from tests.scenarios.crm.test_cluster import RESOURCES, active_on, cluster, leave_cluster
 from tests.scenarios.crm.world import World

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from ha.ccm.msg import MembershipEvent
 from ha.crm import msg as crm
 from ha.crm.core.dc.graph_actions import NODE_LIMIT
-from ha.machine import Note, Received, Remote
+from ha.lib.machine import Note, Received, Remote
 from tests.scenarios.crm.policy import decide
 from tests.scenarios.crm.test_cluster import active_on, cluster, options
 from tests.scenarios.crm.world import World

@@ -8,7 +8,7 @@ import pytest
 from ha.ccm.msg import MembershipEvent
 from ha.crm import msg as crm
 from ha.crm.core.dc import fail_counts
-from ha.machine import Connected, Local, Lost
+from ha.lib.machine import Connected, Local, Lost
 from ha.stonith.msg import Fenced
 from tests.scenarios.crm.policy import decide
 from tests.scenarios.crm.test_cluster import RESOURCES, active_on, cluster, leave_cluster, options, recurring

@@ -32,8 +32,7 @@ from ha.crm.core.dc.triggers import Demand
 from ha.crm.model import FEATURE_SET
 from ha.heartbeat.msg import ModuleStatus, NothingRuns
 from ha.ipc import codec
-from ha.lrm import msg as lrm
-from ha.machine import (
+from ha.lib.machine import (
     Client,
     Connected,
     Effect,
@@ -48,6 +47,7 @@ from ha.machine import (
     Send,
     Wall,
 )
+from ha.lrm import msg as lrm
 from ha.pe.model.node import FEATURE_SET_ATTRIBUTE
 from ha.pe.msg import Schedule, Scheduled
 from ha.rmd.msg import GetWorkers, LeaveCluster, LeftCluster, StartWorker, StopWorker, Workers

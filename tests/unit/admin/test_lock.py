@@ -30,8 +30,8 @@ from ha.cli.ha.root_group import main
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.heartbeat.msg import GetNodes, NodeLine, Nodes
+from ha.lib.ssh import Login
 from ha.root import Root
-from ha.ssh import Login
 from tests.real.support.waiting import wait_for
 from tests.unit.adoption.fake_cluster import FakeCluster, FakePeers
 from tests.unit.backup.machines import NAMES, Machines

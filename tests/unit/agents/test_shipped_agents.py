@@ -19,7 +19,7 @@ from pathlib import Path
 
 import pytest
 
-from ha import system_calls
+from ha.lib import system_calls
 from ha.root import shipped
 
 RESOURCES = shipped("resource.d")

@@ -8,7 +8,6 @@ import secrets
 import msgspec
 import pytest
 
-from ha import log_events as logged
 from ha.client.alerts.cases import reviewed
 from ha.client.alerts.evidence import Evidence
 from ha.client.alerts.model import History
@@ -17,6 +16,7 @@ from ha.client.problems import error
 from ha.client.source.log_lines import LogLine
 from ha.client.status.model import Action, NodeStatus, ResourceStatus, Restarting, Status, UnfencedPeer
 from ha.client.timeline.incidents import incidents_in
+from ha.lib import log_events as logged
 
 UNCLEAN = error("node-unclean", ["n2"], "")
 NO_QUORUM = error("no-quorum", (), "")

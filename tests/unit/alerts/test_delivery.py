@@ -13,7 +13,7 @@ from ha.client.alerts.mail import send_mail
 from ha.client.alerts.model import DeliveryError, Refused
 from ha.client.alerts.webhook import post
 from ha.config.alert_addresses import address_fault
-from ha.tls_client import verifying_context
+from ha.lib.tls_client import verifying_context
 from tests.real.support.receivers import Hanging, Smtp, Webhook, install_sendmail, parsed_mail, receiving
 
 SAMPLE = wording.sample("lab", "n1", 0)

@@ -6,7 +6,6 @@ import os
 import pytest
 from msgspec.structs import replace
 
-from ha import log_events as logged
 from ha.attrd.msg import AwaitAttribute, UpdateAttribute, Updated
 from ha.client.alerts import review
 from ha.client.alerts.courier import MAX_PAUSE_MS, Courier
@@ -17,6 +16,7 @@ from ha.client.exit_codes import Exit
 from ha.client.problems import warning
 from ha.client.source import alert_deliveries
 from ha.client.status.reading import read_status
+from ha.lib import log_events as logged
 from ha.logd.model import text_line
 from ha.logd.msg import Record
 from tests.unit.fake_node import running_node

@@ -41,7 +41,7 @@ from ha.apphbd.msg import (
     ShuttingDown,
     Subscribe,
 )
-from ha.machine import Client, Execute, Finished, Lost, Message, Received, Reply, Send, Stopping
+from ha.lib.machine import Client, Execute, Finished, Lost, Message, Received, Reply, Send, Stopping
 from tests.unit.apphbd.test_core import World
 
 DEMO = Client("apphb", -1, 0, 0, 4711)

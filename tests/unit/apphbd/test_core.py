@@ -18,7 +18,7 @@ from ha.apphbd.model import End, ReplaceRmd
 from ha.apphbd.model.registrations import KeepRegistrations, LoadRegistrations, Registration
 from ha.apphbd.model.starvation import MAX_DEADLINES, ReadUsage, Usage
 from ha.apphbd.msg import Beat, ClientEvent, Clients, Expect, GetClients, Gone, Goodbye, ShuttingDown
-from ha.machine import (
+from ha.lib.machine import (
     Arm,
     Client,
     Disarm,

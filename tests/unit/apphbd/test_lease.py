@@ -13,7 +13,7 @@ from ha.apphbd.core import build
 from ha.apphbd.io import lease_file
 from ha.apphbd.model import End
 from ha.apphbd.msg import LEASE_MS, Beat, Expect, Lease, LeaseLapsed, ShuttingDown, Watchdog
-from ha.machine import (
+from ha.lib.machine import (
     Arm,
     Disarm,
     Effect,

@@ -14,7 +14,7 @@ from ha.apphbd.io import loop as loop_module
 from ha.apphbd.io.loop import Loop
 from ha.apphbd.msg import Beat, GetClients
 from ha.ipc import codec
-from ha.machine import Arm, Client, Effect, Event, Fired, Instant, Received
+from ha.lib.machine import Arm, Client, Effect, Event, Fired, Instant, Received
 from ha.rmd.io.pair import BeatLine
 from ha.root import Root
 

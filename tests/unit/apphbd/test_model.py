@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ha.apphbd.model import Settings, read_apphbd_cf, watchdog_of_ha_cf
-from ha.directives import ConfigError
+from ha.lib.directives import ConfigError
 
 
 def test_every_directive_is_parsed() -> None:

@@ -18,7 +18,7 @@ from ha.apphbd.io.ancestry import descends
 from ha.apphbd.io.notices import MAX_NOTICES_PER_TURN, PAUSE_MS, Notices
 from ha.apphbd.model.notices import MAX_NOTICE_BYTES, MAX_STATUS_LENGTH, MAX_WATCHDOG_MS, NoticeError, parse
 from ha.apphbd.msg import Clients, ExpectProgram, GetClients, Gone, Notice, Promised
-from ha.machine import Client, Received, Reply, Send
+from ha.lib.machine import Client, Received, Reply, Send
 from tests.unit.apphbd.test_core import World
 
 # Datagrams -----------------------------------------------------------------------------------------------------------

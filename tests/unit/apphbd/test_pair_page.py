@@ -12,7 +12,7 @@ from ha.apphbd.core import build
 from ha.apphbd.io.loop import Loop, boot_time_ms
 from ha.apphbd.io.rmd import Rmd
 from ha.apphbd.msg import Beat, GetClients
-from ha.machine import Client, Received, Started
+from ha.lib.machine import Client, Received, Started
 from ha.rmd.io.pair import BUSY_DEADLINE_MS, Channel
 from ha.rmd.model import Settings
 from ha.root import Root

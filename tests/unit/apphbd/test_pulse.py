@@ -13,7 +13,7 @@ from ha.apphbd.io.progress import DONE, STEP_OFFSET, Progress, last_step
 from ha.apphbd.io.pulse import DEADLINE, Pulse, Pulses, make_page
 from ha.apphbd.msg import Beat, Expect, Gone
 from ha.ipc import codec
-from ha.machine import Client, Event, Finished, Fired, Local, Lost, Received, Remote, Stopping, Wire
+from ha.lib.machine import Client, Event, Finished, Fired, Local, Lost, Received, Remote, Stopping, Wire
 from ha.rmd.io.pair import BeatLine
 from ha.rmd.model import APPHBD
 from ha.shell.beats import Beater, BeatTimes

@@ -16,7 +16,7 @@ from ha.apphbd.io.settings import WATCHDOG_VARIABLE
 from ha.apphbd.io.watchdog import Watchdog, WatchdogError, read_request
 from ha.apphbd.model import PLAYGROUND_MARKER, Settings
 from ha.config.watchdog_findings import watchdog_concerns
-from ha.directives import ConfigError
+from ha.lib.directives import ConfigError
 from ha.root import Root
 
 INT = struct.Struct("i")

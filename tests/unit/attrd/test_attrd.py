@@ -22,7 +22,7 @@ from ha.attrd.msg import (
     UpdateAttribute,
 )
 from ha.cib.msg import Write, Written
-from ha.machine import Client, Message, Note, Received, Remote
+from ha.lib.machine import Client, Message, Note, Received, Remote
 from tests.unit.attrd.world import CRMD, World
 
 

@@ -5,7 +5,7 @@ from collections import Counter
 
 from ha.attrd.msg import Changes
 from ha.cib.msg import Write
-from ha.machine import Received
+from ha.lib.machine import Received
 from tests.unit.attrd.test_attrd import update
 from tests.unit.attrd.world import World
 

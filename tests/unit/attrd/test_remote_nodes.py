@@ -9,7 +9,7 @@ import pytest
 
 from ha.attrd.msg import ClearFailures, ClearNode, CountFailure, UpdateAttribute, Updated
 from ha.cib.msg import Written
-from ha.machine import Local
+from ha.lib.machine import Local
 from tests.unit.attrd.world import World
 
 SCORE, FAILURES = "master-db", "fail-count-db#monitor_10000"

@@ -18,7 +18,7 @@ from ha.cib.model.operations import perform
 from ha.cib.model.query import answer
 from ha.cib.msg import Answer, Query, Write, Written
 from ha.ipc import codec
-from ha.machine import (
+from ha.lib.machine import (
     Client,
     Connected,
     Effect,

@@ -8,7 +8,7 @@ import pytest
 from ha.ccm.core.membership import Ccm
 from ha.ccm.model import STATE_NAME, decode
 from ha.ccm.msg import NodeList, NodesInForce
-from ha.machine import Note, Received, Remote
+from ha.lib.machine import Note, Received, Remote
 from tests.unit.ccm.test_membership import view
 from tests.unit.ccm.world import DEADTIME_MS, INITDEAD_MS, World
 

@@ -6,7 +6,7 @@ from __future__ import annotations
 import pytest
 
 from ha.ccm.msg import ERA, Change, Enrol, NodeList, NodesInForce
-from ha.machine import Received, Remote
+from ha.lib.machine import Received, Remote
 from tests.unit.ccm.test_enrolment import LOST_MS, SOON_MS, all_count, changed, counted, started
 from tests.unit.ccm.test_membership import view
 from tests.unit.ccm.world import INITDEAD_MS, World

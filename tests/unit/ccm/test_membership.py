@@ -24,7 +24,7 @@ from ha.ccm.msg import (
     ViewId,
 )
 from ha.heartbeat.msg import NodeState, NodeStatus
-from ha.machine import Client, Connected, Local, Message, Note, Persist, Received, Remote, Reply, Send, Started
+from ha.lib.machine import Client, Connected, Local, Message, Note, Persist, Received, Remote, Reply, Send, Started
 from tests.unit.ccm.world import CRMD, DEADTIME_MS, HEARTBEAT, INITDEAD_MS, RESPAWN_MS, World
 
 

@@ -25,7 +25,7 @@ from ha.ccm.msg import (
 from ha.heartbeat.core.incoming import MAX_FRAME_BYTES
 from ha.heartbeat.model.ha_cf import MAX_NODES
 from ha.ipc import codec
-from ha.machine import Note, Send
+from ha.lib.machine import Note, Send
 
 
 def install(sender: Multicaster, instance: int) -> None:

@@ -20,7 +20,7 @@ from ha.ccm.model.register import (
     encode,
 )
 from ha.ccm.msg import ChangeNodes, Member, View, ViewId
-from ha.machine import Local, Received
+from ha.lib.machine import Local, Received
 from ha.sim.adapters import register as twin
 from ha.sim.cluster import Cluster
 from ha.sim.guarantees import OneQuorum

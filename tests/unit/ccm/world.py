@@ -27,7 +27,7 @@ from ha.ccm.msg import (
 )
 from ha.heartbeat.msg import ModuleStatus, NodeState, NodeStatus, SetNodes
 from ha.ipc import codec
-from ha.machine import (
+from ha.lib.machine import (
     Client,
     Connected,
     Effect,

@@ -27,13 +27,13 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
-from ha import whole_file
 from ha.cib.core.machine import Cib
 from ha.cib.io import files
 from ha.cib.io.files import CibFiles
 from ha.cib.model.store import AppendRecords, CheckpointCib, KeepDropped, LoadCib, LoadedCib
 from ha.cib.msg import Written
-from ha.machine import Effect, Reply
+from ha.lib import whole_file
+from ha.lib.machine import Effect, Reply
 from tests.unit.cib.world import Node, World
 
 MAX_DISKS = 1024
@@ -58,7 +58,7 @@ class Call:
 
 @dataclass
 class RecordingOs:
-    """Replaces the module `os` in ha.cib.io.files and ha.whole_file, and records the calls that change the disk."""
+    """Replaces the module `os` in ha.cib.io.files and ha.lib.whole_file, and records the calls that change the disk."""
 
     folder: Path
     calls: list[Call] = field(default_factory=list)
@@ -170,7 +170,7 @@ class FailingOs(RecordingOs):
 
 @contextlib.contextmanager
 def recorded_by(record: RecordingOs) -> Iterator[None]:
-    """Route the system calls of ha.cib.io.files and ha.whole_file through `record`."""
+    """Route the system calls of ha.cib.io.files and ha.lib.whole_file through `record`."""
     for module in (files, whole_file):
         vars(module)["os"] = record
     try:

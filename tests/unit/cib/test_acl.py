@@ -18,7 +18,7 @@ from ha.cib.model.store import FindUser
 from ha.cib.model.validated_write import apply_write
 from ha.cib.msg import Changed, Query, Subscribe, Write, Written
 from ha.cib.schema import load
-from ha.machine import Client
+from ha.lib.machine import Client
 from tests.unit.cib.world import World
 
 ON = '<nvpair id="o-acl" name="enable-acl" value="true"/>'

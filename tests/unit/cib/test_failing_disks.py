@@ -11,7 +11,7 @@ from ha.cib.language.refusal import Rc
 from ha.cib.model.store import AppendRecords, CheckpointCib
 from ha.cib.msg import Changed, GetStorage, Storage, Write
 from ha.ipc.disks import WRITE_TIMEOUT_MS
-from ha.machine import Fired
+from ha.lib.machine import Fired
 from tests.unit.cib.test_replication import three
 from tests.unit.cib.world import CLIENT, World
 

@@ -11,7 +11,7 @@ from ha.cib.model.document import Document
 from ha.cib.model.operations import perform
 from ha.cib.model.version import COUNTERS, MAX_COUNTER
 from ha.cib.msg import Answer, Query, Subscribe, Write, Written
-from ha.machine import Client, Lost
+from ha.lib.machine import Client, Lost
 from tests.unit.cib.world import CLIENT, World
 
 

@@ -7,7 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from ha.cib.msg import Collect, Fetch, Forward, Have, Propose, Subscribe, Whole
-from ha.machine import Local
+from ha.lib.machine import Local
 from tests.unit.cib.world import Node, World
 
 

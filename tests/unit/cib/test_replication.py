@@ -10,7 +10,7 @@ from ha.cib.core.writer import Phase
 from ha.cib.language.refusal import Rc
 from ha.cib.model.store import AppendRecords, PublishCib
 from ha.cib.msg import Changed, Commit, Have, Query, Subscribe, Version, Write, Written
-from ha.machine import Connected, Local, Received
+from ha.lib.machine import Connected, Local, Received
 from tests.unit.cib.world import CLIENT, World
 
 

@@ -9,7 +9,7 @@ from lxml import etree
 from ha.cib.core import callers
 from ha.cib.core.peer_wait import REPORT_TIMEOUT_MS
 from ha.cib.msg import PeerFencing, StillWaiting, Write
-from ha.machine import Client, Local, Lost
+from ha.lib.machine import Client, Local, Lost
 from tests.unit.cib.world import CLIENT, World
 
 RESOURCE = '<primitive id="db" class="ocf" provider="heartbeat" type="Dummy"/>'

@@ -16,7 +16,7 @@ from ha.cib.model.tickets import states_in
 from ha.cib.model.validated_write import apply_write
 from ha.cib.msg import Follow, Have, TicketReport, Whole, Write
 from ha.cib.schema import load
-from ha.machine import Local
+from ha.lib.machine import Local
 from tests.unit.cib.world import Node, World
 
 NODES = ("a", "b", "c")

@@ -18,7 +18,7 @@ from ha.cib.model.store import AppendRecords, CheckpointCib, FindUser, KeepDropp
 from ha.cib.model.version import version_of
 from ha.cib.msg import Changed, Follow, Lead, Leading, Subscribe, Version, Write, Written
 from ha.ipc import codec
-from ha.machine import (
+from ha.lib.machine import (
     Client,
     Effect,
     Event,

@@ -9,7 +9,7 @@ from ha.client.metrics import group_families
 from ha.client.metrics.exposition import render
 from ha.client.status.haresources import status_of_pair
 from ha.haresources.msg import GetHolding, Holding
-from ha.machine import Client, Received, Reply
+from ha.lib.machine import Client, Received, Reply
 from tests.unit.cli.openmetrics_checker import check
 from tests.unit.haresources.pair_world import PairWorld
 

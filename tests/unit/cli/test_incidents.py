@@ -20,7 +20,7 @@ from ha.client.metrics.failover_families import families_of, last_recovery
 from ha.client.source.log_lines import LogLine, read_log
 from ha.client.timeline.incidents import incidents_in
 from ha.client.timeline.release_0_1 import WorkerReplaced, with_events
-from ha.log_events import NodeDead, NodeFenced, ViewInDoubt, WorkerFailed, WorkerReady
+from ha.lib.log_events import NodeDead, NodeFenced, ViewInDoubt, WorkerFailed, WorkerReady
 
 LOGS = Path(__file__).parent / "incident_logs"
 

@@ -11,7 +11,7 @@ from click.testing import CliRunner
 from ha.cli.ha.root_group import main
 from ha.client import log
 from ha.client.source.report_archive import Evidence
-from ha.log_events import NodeFenced, fields_of
+from ha.lib.log_events import NodeFenced, fields_of
 from ha.logd.model import json_line, text_line
 from ha.logd.msg import Record
 from ha.root import Root

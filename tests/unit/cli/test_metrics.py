@@ -21,7 +21,7 @@ from ha.client.metrics.exposition import render
 from ha.client.metrics.family import MAX_LABEL_CHARACTERS, Family
 from ha.crm.msg import State
 from ha.heartbeat.msg import NodeLine, Nodes
-from ha.machine import Message
+from ha.lib.machine import Message
 from ha.pe.view import view_of
 from ha.rmd.msg import WorkerLine, Workers
 from tests.unit.cli.openmetrics_checker import Read, check, value_of

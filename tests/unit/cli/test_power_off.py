@@ -9,7 +9,7 @@ from ha.cli.ha.root_group import main
 from ha.cli.render.fencing import show
 from ha.client.check.examination import examine
 from ha.client.timeline.incidents import incidents_in
-from ha.log_events import NodeDead, PowerStatus
+from ha.lib.log_events import NodeDead, PowerStatus
 from ha.runner.model import End
 from ha.stonith.io.agents import fence_result
 from ha.stonith.model.configuration import parse_configuration

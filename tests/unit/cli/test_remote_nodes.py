@@ -11,7 +11,6 @@ import pytest
 from click.testing import CliRunner
 from lxml import etree
 
-from ha import log_events as logged
 from ha.cli.compat import crm_mon
 from ha.cli.ha.root_group import main
 from ha.client import remote_nodes
@@ -29,6 +28,7 @@ from ha.client.status.from_cib import status_of
 from ha.client.timeline.incidents import incidents_in
 from ha.config.agents import Catalog
 from ha.config.validation import validate
+from ha.lib import log_events as logged
 from ha.pe.simulate.edited_cib import EditedCib, Result
 from ha.pe.view import view_of
 from ha.root import Root

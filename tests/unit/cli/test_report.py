@@ -22,7 +22,7 @@ from ha.cli.report.evidence import collect, mask_other_releases
 from ha.cli.report.settings_files import masked_ha_cf, masked_keys
 from ha.client.plan.prediction import predict
 from ha.client.source.report_archive import ArchiveError, Evidence, read_archive, write_archive
-from ha.masking import MASK, mask
+from ha.lib.masking import MASK, mask
 from ha.pe.io.saved_inputs import folder_of
 from ha.remote.io.key import key_path
 from ha.root import Root

@@ -14,7 +14,7 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.process.remote_shell import remote_command_line, run_on
 from ha.client.source.report_archive import Evidence, read_archive, write_archive
-from ha.ssh import Login
+from ha.lib.ssh import Login
 from tests.unit.environment.test_files import node_with
 
 SSH = 'echo "Welcome, $1"; shift; exec sh -c "$*"'
@@ -154,7 +154,7 @@ def test_a_report_is_found_after_the_lines_of_a_login_script(root, program, shor
 
 def test_a_script_reaches_a_node_through_the_module(root, program, monkeypatch):
     monkeypatch.setenv("HA_ROOT", root.prefix)
-    line = [sys.executable, "-m", "ha.ssh", "n2", "sh"]
+    line = [sys.executable, "-m", "ha.lib.ssh", "n2", "sh"]
     assert subprocess.check_output(line, input=b"echo here") == b"Welcome, admin@n2\nhere\n"
     program("sudo", "echo 'sudo: a password is required' >&2; exit 1")
     failed = subprocess.run(line, input="", capture_output=True, text=True, check=False)

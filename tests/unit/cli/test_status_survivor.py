@@ -5,7 +5,6 @@ from itertools import islice
 
 import pytest
 
-from ha import log_events as logged
 from ha.cli.render.fencing import _survival_lines
 from ha.cli.render.timeline import _print_incident
 from ha.client.check.cib import warnings
@@ -20,6 +19,7 @@ from ha.client.status.verdict import judge
 from ha.client.timeline.incidents import incidents_in
 from ha.config.agents import installed_catalog
 from ha.crm.msg import State
+from ha.lib import log_events as logged
 from ha.pe.view import view_of
 from ha.stonith.msg import FenceEvent
 from tests.unit.cli.survivor import AWAITED, MEMBER, NO_FENCING, survivor_cib

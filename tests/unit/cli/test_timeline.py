@@ -11,7 +11,6 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner, Result
 
-from ha import log_events as logged
 from ha.cli.ha.root_group import main
 from ha.client.source.log_lines import MAX_LINE_BYTES, LogLine, parse, read_log
 from ha.client.timeline.causality import in_order
@@ -19,6 +18,7 @@ from ha.client.timeline.events import MAX_DOUBT_MS, recognise
 from ha.client.timeline.incidents import Incident, incidents_in
 from ha.client.timeline.outcome import phases_of
 from ha.client.timeline.titles import title_of
+from ha.lib import log_events as logged
 from ha.logd.model import json_line, stamp, text_line
 from ha.logd.msg import Record
 

@@ -10,7 +10,20 @@ from ha.ccm.msg import MembershipEvent, Synchronized
 from ha.corosync.core.membership import build
 from ha.corosync.model import api
 from ha.corosync.model.settings import Node, Settings
-from ha.machine import Arm, Client, Connected, Execute, Finished, Fired, Local, Persist, Received, Reply, Send, Started
+from ha.lib.machine import (
+    Arm,
+    Client,
+    Connected,
+    Execute,
+    Finished,
+    Fired,
+    Local,
+    Persist,
+    Received,
+    Reply,
+    Send,
+    Started,
+)
 
 TOKEN_MS, DEADTIME_MS = 1_000, 3_000
 

@@ -13,6 +13,7 @@ from ha.corosync.model.keys import settings_of
 from ha.corosync.model.settings import Device, Node, Settings
 from ha.heartbeat.model.directives import DIRECTIVES, REPLACED_ON_COROSYNC
 from ha.heartbeat.model.ha_cf import HaCfError
+from ha.lib.saved_text import ConfigError
 from ha.rmd.daemon import _read_stanzas
 from ha.rmd.io.config_check import _workers, problems
 from ha.rmd.io.directories import prepare
@@ -20,7 +21,6 @@ from ha.rmd.io.layer import check_layer, record_layer
 from ha.rmd.io.mode import cluster_layer, haresources_mode
 from ha.rmd.io.pidfile import PidFile
 from ha.root import Root, shipped
-from ha.saved_text import ConfigError
 
 COROSYNC, HEARTBEAT = "cluster_layer corosync\n", "node a b\nbcast eth0\n"
 

@@ -12,8 +12,8 @@ from ha.corosync.model import api
 from ha.corosync.model.settings import Node
 from ha.heartbeat import msg
 from ha.heartbeat.core.incoming import MAX_FRAME_BYTES
-from ha.log_events import NodeDead
-from ha.machine import Connected, Local, Lost
+from ha.lib.log_events import NodeDead
+from ha.lib.machine import Connected, Local, Lost
 from tests.unit.corosync.transport_world import World
 
 LONG = random.Random(1).randbytes(2_000_000)

@@ -9,7 +9,7 @@ from ha.corosync.core.transport import build
 from ha.corosync.model import api
 from ha.corosync.model.settings import Node, Settings
 from ha.heartbeat.msg import Deliver, GetNodes, ModuleStatus, Transmit
-from ha.machine import (
+from ha.lib.machine import (
     Arm,
     Client,
     Connected,

@@ -10,8 +10,8 @@ from ha.cib.msg import Answer, Changed, Leading, Version, Written
 from ha.crm import msg
 from ha.crm.core import build
 from ha.crm.model import FEATURE_SET
+from ha.lib.machine import Connected, Fired, Local, Received, Remote, Send, Started, Wall
 from ha.lrm.msg import History, OperationResult, Resource
-from ha.machine import Connected, Fired, Local, Received, Remote, Send, Started, Wall
 from ha.te.msg import ActionDone, RequestAction
 from tests.unit.pe.small_cib import cib
 

@@ -12,8 +12,8 @@ from ha.crm import msg
 from ha.crm.core.dc.dispatcher import RECORD_TIMER
 from ha.crm.core.dc.status_writer import BURST_ACTIONS
 from ha.crm.model.status import GRACE
+from ha.lib.machine import Arm, Note
 from ha.lrm.msg import ARRIVES_FROM, RunOperation
-from ha.machine import Arm, Note
 from ha.pe.msg import Schedule, Scheduled
 from ha.remote.msg import SessionBegun
 from ha.te.msg import ActionDone, StartTransition

@@ -25,9 +25,9 @@ from ha.crm.model.alerts import (
 )
 from ha.crm.model.change import AttributeChange, impact_of
 from ha.crm.model.configuration import Configuration, read_configuration
+from ha.lib.machine import Arm, Connected, Effect, Fired, Local, Lost, Note, Received, Remote, Send
 from ha.lrm.model.alerts import SHIPPED_PATHS
 from ha.lrm.msg import ExecutionStatus, OperationResult, Resource, RunAlert
-from ha.machine import Arm, Connected, Effect, Fired, Local, Lost, Note, Received, Remote, Send
 from ha.stonith.msg import Fenced
 from tests.unit.crm.test_controller import VIEW, crmd, sent, view
 

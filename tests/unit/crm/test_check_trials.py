@@ -2,8 +2,8 @@
 """A member passes the trial of checks to lrmd, and always answers."""
 
 from ha.crm import msg
+from ha.lib.machine import Lost
 from ha.lrm.msg import CheckOutcome, CheckTrial, CheckTrialsEnded, RunCheckTrials
-from ha.machine import Lost
 from tests.unit.crm.test_remote_member import LRMD, Follower
 
 TRIALS = (CheckTrial("web", {"command": "ready"}),)

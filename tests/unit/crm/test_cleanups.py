@@ -8,8 +8,8 @@ from msgspec.structs import replace
 
 from ha.attrd.msg import ClearFailures, CountFailure
 from ha.crm import msg
+from ha.lib.machine import Client, Remote, Reply
 from ha.lrm.msg import ForgetResource, Forgotten
-from ha.machine import Client, Remote, Reply
 from ha.remote.msg import RemoteHistory, SessionBegun
 from tests.unit.crm import test_remote_member as member
 from tests.unit.crm.test_controller import sent

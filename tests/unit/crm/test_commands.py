@@ -29,7 +29,7 @@ from ha.ipc.client import Connection
 from ha.ipc.frames import FrameReader, frame
 from ha.ipc.hello import PROTOCOL, Hello, Welcome
 from ha.ipc.limits import MAX_FRAME_BYTES
-from ha.machine import Message
+from ha.lib.machine import Message
 from ha.root import Root
 from tests.unit.pe import small_cib
 

@@ -6,7 +6,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ha.ccm.msg import ConfirmedDown
-from ha.machine import Local, Note, Received
+from ha.lib.machine import Local, Note, Received
 from ha.rmd.msg import LeftCluster
 from ha.stonith.msg import BY_HAND, Fenced
 from tests.unit.crm.test_controller import crmd, sent

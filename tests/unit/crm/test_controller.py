@@ -17,8 +17,7 @@ from ha.crm.core.member.role import Standing
 from ha.crm.model import FEATURE_SET
 from ha.crm.model.configuration import Configuration
 from ha.heartbeat.msg import Deliver, GetNodes, ModuleStatus, Nodes
-from ha.lrm.msg import AgentChanged, GetMetadata, History, Metadata, OperationResult, Resource, RunOperation
-from ha.machine import (
+from ha.lib.machine import (
     Arm,
     Client,
     Connected,
@@ -34,6 +33,7 @@ from ha.machine import (
     Started,
     Wall,
 )
+from ha.lrm.msg import AgentChanged, GetMetadata, History, Metadata, OperationResult, Resource, RunOperation
 
 VIEW = ViewId(instance=1, coordinator="c")
 

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from ha.attrd.msg import CountFailure, UpdateAttribute
 from ha.cib.language.history import DIGESTS_OF, is_cancelled
-from ha.machine import Send
+from ha.lib.machine import Send
 from tests.unit.crm.test_controller import crmd, view
 from tests.unit.crm.test_history_recorder import ended, recorder
 

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from ha.ccm.msg import ViewId
 from ha.crm import msg
 from ha.crm.core.member.join import CONNECTD_WAIT_MS, TIMER
+from ha.lib.machine import Connected, Fired, Local, Lost, Received, Remote, Send
 from ha.lrm.msg import (
     ARRIVES_FROM,
     ForgetResource,
@@ -20,7 +21,6 @@ from ha.lrm.msg import (
     RunAlert,
     RunOperation,
 )
-from ha.machine import Connected, Fired, Local, Lost, Received, Remote, Send
 from ha.remote.msg import GetRemoteHistories, RemoteHistories, RemoteHistory, SessionBegun
 from tests.unit.crm.test_controller import crmd, view
 

@@ -18,8 +18,8 @@ from ha.crm import msg
 from ha.crm.core.dc.pending_actions import ActionPhase
 from ha.crm.model import FEATURE_SET
 from ha.crm.model.status import Status
+from ha.lib.machine import Local, Received, Remote
 from ha.lrm.msg import History, OperationResult, Resource, RunOperation
-from ha.machine import Local, Received, Remote
 from ha.remote.msg import RemoteHistory, SessionBegun
 from ha.stonith.msg import BY_HAND, Fenced
 from ha.te.msg import ActionDone, RequestAction

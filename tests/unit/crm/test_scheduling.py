@@ -9,7 +9,7 @@ from ha.attrd.msg import DAMPENED_ORIGIN
 from ha.cib.msg import Answer, Changed, Leading, Query, Version, Write, Written
 from ha.crm.core import Controller
 from ha.crm.core.dc.triggers import BATCH_MS, PROMPT_CHANGES, STREAM_PAUSE_MS
-from ha.machine import Arm, Connected, Effect, Fired, Local, Received, Send
+from ha.lib.machine import Arm, Connected, Effect, Fired, Local, Received, Send
 from ha.pe.msg import Schedule, Scheduled
 from tests.unit.crm.test_controller import VIEW, crmd, sent, view
 

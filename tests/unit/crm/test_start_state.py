@@ -10,7 +10,7 @@ from ha.cib.msg import Version, Write, Written
 from ha.crm import msg
 from ha.crm.model import FEATURE_SET
 from ha.crm.model.start_state import standby_update
-from ha.machine import Local, Received, Remote
+from ha.lib.machine import Local, Received, Remote
 from ha.remote.model import frames
 from ha.remote.model.channel import Opened
 from ha.remote.msg import SessionBegun

@@ -12,7 +12,7 @@ from ha.ccm.msg import Member, View, ViewId
 from ha.crm.core.member.timeline import Timeline
 from ha.crm.model.configuration import Configuration
 from ha.crm.model.status import NodeRecord, ResourceRecord
-from ha.log_events import PeerUnfenced, RecoveryDone
+from ha.lib.log_events import PeerUnfenced, RecoveryDone
 from ha.lrm.msg import Resource
 
 VIEW = View(id=ViewId(instance=2, coordinator="c"), quorate=True, members=(Member(node="n1", born_on=1),))

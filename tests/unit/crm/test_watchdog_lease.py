@@ -13,8 +13,8 @@ from ha.crm import msg
 from ha.crm.core import Controller
 from ha.crm.core.member.watchdog_lease import RENEW_MS
 from ha.crm.model.self_fencing import MARGIN_MS, least_wait_ms, proof_lifetime_ms, wait_of
+from ha.lib.machine import Connected, Effect, Fired, Local, Lost, Received, Remote, Send
 from ha.lrm.msg import GetHistory, History, OperationResult, Resource, RunOperation
-from ha.machine import Connected, Effect, Fired, Local, Lost, Received, Remote, Send
 from ha.rmd.msg import LeaseKept, ReleaseLease, RenewLease, ResetNode, WatchdogArmed
 from ha.stonith.msg import FencesItself, GetSelfFencingOption, ResetYourself, SelfFencingOption, WithdrawalStored
 from tests.unit.crm.test_controller import VIEW, crmd, notes, sent, view

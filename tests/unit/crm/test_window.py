@@ -4,7 +4,7 @@
 from ha.crm.core.member.context import Context, Settings
 from ha.crm.core.member.window import WINDOW, Window
 from ha.crm.msg import MAX_BATCH, Batch, OrderSeen, Ping, Pong
-from ha.machine import Arm, Send
+from ha.lib.machine import Arm, Send
 
 
 def context_with_peer(*, reads_batches=True):

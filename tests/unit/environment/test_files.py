@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from ha.environment import settings
-from ha.environment.files import MAX_FILE_BYTES, read_environment
+from ha.lib.environment import settings
+from ha.lib.environment.files import MAX_FILE_BYTES, read_environment
 from ha.remote.io.key import key_path
 from ha.root import Root
 from ha.runner.places import SYSTEM_PATH, agent_environment

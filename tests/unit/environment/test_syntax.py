@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import pytest
 
-from ha.environment.syntax import parse
+from ha.lib.environment.syntax import parse
 
 CASES = [
     ("A=1\nB=2\nA=3", {"A": "3", "B": "2"}),

@@ -9,7 +9,7 @@ from ha.cib.msg import Query
 from ha.gateway.core import followers, gatewayd, servers, session
 from ha.gateway.model.connections import ExitIfUnused, NodeIds
 from ha.ipc.restricted_requests import has_details, is_open
-from ha.machine import Connected, Finished, Lost
+from ha.lib.machine import Connected, Finished, Lost
 from ha.stonith.msg import Fenced, FenceEvent, FenceHistory, FenceNode, GetFenceHistory
 from tests.unit.gateway.world import ALICE, STONITHD, UNIX_S, GatewayWorld
 

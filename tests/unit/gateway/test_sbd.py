@@ -6,7 +6,7 @@ from datetime import datetime
 
 import pytest
 
-from ha.machine import Connected, Lost, Received
+from ha.lib.machine import Connected, Lost, Received
 from ha.stonith.msg import SbdLease, WantSbdLease
 from tests.unit.gateway.test_core import FOLLOW, PING, QUERY, add_resource
 from tests.unit.gateway.world import ALICE, STONITHD, UNIX_S, GatewayWorld

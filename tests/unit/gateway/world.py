@@ -6,7 +6,7 @@ from lxml import etree
 from ha.gateway.core import build
 from ha.gateway.model.connections import Accept, Admit, Caller, Chunk, Close, Done, Receive, Reject, Transmit
 from ha.ipc import codec
-from ha.machine import Arm, Connected, Disarm, Execute, Finished, Fired, Local, Note, Received, Send, Started, Wall
+from ha.lib.machine import Arm, Connected, Disarm, Execute, Finished, Fired, Local, Note, Received, Send, Started, Wall
 from tests.unit.gateway.wire import WAITS, old_chunk
 from tests.unit.remote.proxy_world import CibWorld
 

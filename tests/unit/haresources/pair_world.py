@@ -25,7 +25,7 @@ from ha.haresources.model.execution import (
 from ha.haresources.model.haresources import parse
 from ha.haresources.msg import Answer, ConfirmDead, GoStandby, Message, TakeOver, What
 from ha.heartbeat.msg import Announce, Announced, NodeState, NodeStatus, NothingRuns
-from ha.machine import (
+from ha.lib.machine import (
     Arm,
     Client,
     Connected,

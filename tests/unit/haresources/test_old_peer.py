@@ -6,7 +6,7 @@ from __future__ import annotations
 import pytest
 
 from ha.heartbeat.msg import Announced, NodeState, NodeStatus
-from ha.machine import Local, Received
+from ha.lib.machine import Local, Received
 from tests.unit.haresources.pair_world import PairWorld
 
 HEARTBEAT = Local("heartbeat")

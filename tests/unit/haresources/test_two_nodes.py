@@ -12,7 +12,7 @@ from ha.haresources.core.lost_peer import LostPeer
 from ha.haresources.model.execution import FenceEnd
 from ha.haresources.model.haresources import parse
 from ha.heartbeat.msg import Announced
-from ha.machine import Finished, Local, Received, Remote
+from ha.lib.machine import Finished, Local, Received, Remote
 from tests.unit.haresources.pair_world import BOOT_MS, Node, PairWorld
 
 AT_HOME = {"ip::1": "alpha", "web": "alpha", "ip::2": "beta", "db": "beta"}

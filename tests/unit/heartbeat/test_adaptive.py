@@ -11,7 +11,7 @@ from ha.cli.ha.membership import _show
 from ha.heartbeat.core.arrivals import LEAST_KNOWN, Arrivals
 from ha.heartbeat.model import HaCfError, Times, parse
 from ha.heartbeat.msg import Accusations, GetAccusations, PortClosed
-from ha.machine import Client, Received, Wire
+from ha.lib.machine import Client, Received, Wire
 from tests.unit.heartbeat.wire_world import World
 
 TIMES = Times(keepalive_ms=200, warntime_ms=500, deadtime_ms=3000, initdead_ms=10_000, least_deadtime_ms=700)

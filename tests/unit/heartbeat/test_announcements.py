@@ -9,7 +9,7 @@ from ha.heartbeat.core.announcements import is_announcement
 from ha.heartbeat.model.wire import Fields, encode_unsigned, unpack
 from ha.heartbeat.msg import Announce, Announced, ApiFrame, NodeStatus, NothingRuns
 from ha.ipc.codec import decode, encode
-from ha.machine import Connected, Effect, Local, Lost, Note, Received, Send, Stopping
+from ha.lib.machine import Connected, Effect, Local, Lost, Note, Received, Send, Stopping
 from tests.unit.heartbeat.test_api import signed_on
 from tests.unit.heartbeat.test_legacy import OldPeer, of_type
 from tests.unit.heartbeat.wire_world import KEYS, World

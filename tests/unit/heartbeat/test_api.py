@@ -13,7 +13,7 @@ from ha.heartbeat.io.config import numeric_apiauth
 from ha.heartbeat.model.api import ANYBODY, MAX_API_CLIENTS, MAX_API_MESSAGE_BYTES, ApiHangUp, ApiSend
 from ha.heartbeat.model.wire import MAX_FIELDS, Fields, Framing, decode_unsigned, encode_unsigned
 from ha.heartbeat.msg import ApiFrame, SetNodes
-from ha.machine import Client, Execute, Local, Lost, Note, Received
+from ha.lib.machine import Client, Execute, Local, Lost, Note, Received
 from tests.unit.heartbeat.wire_world import World
 
 ROOT, NOBODY = 0, 65534

@@ -10,7 +10,7 @@ from ha.heartbeat.model import parse_authkeys
 from ha.heartbeat.model.ha_cf import MAX_NODES
 from ha.heartbeat.model.wire import Fields, pack
 from ha.heartbeat.msg import GetStrangers, Strangers
-from ha.machine import Client, Note, Packet, Received, Wire
+from ha.lib.machine import Client, Note, Packet, Received, Wire
 from tests.unit.heartbeat.wire_world import World
 
 WRONG_KEY = Packet(data=pack(Fields([("t", "status")]), parse_authkeys("auth 1\n1 sha1 another\n", "authkeys")))

@@ -8,7 +8,7 @@ import pytest
 from ha.heartbeat.model import hostcache
 from ha.heartbeat.model.medium import is_socket_name
 from ha.heartbeat.msg import SetNodes
-from ha.machine import Fired, Local, Packet, Received, Wire
+from ha.lib.machine import Fired, Local, Packet, Received, Wire
 from tests.unit.heartbeat.wire_world import Host, World
 
 INITDEAD_MS = 10_000

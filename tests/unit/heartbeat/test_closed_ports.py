@@ -7,7 +7,7 @@ import pytest
 
 from ha.cli.ha.membership import _show
 from ha.heartbeat.msg import Accusations, GetAccusations, PortClosed
-from ha.machine import Client, Received, Wire
+from ha.lib.machine import Client, Received, Wire
 from tests.unit.heartbeat.wire_world import World
 
 LEAST_MS, DEADTIME_MS = 700, 3_000

@@ -9,7 +9,7 @@ import pytest
 from ha.heartbeat.io.beat_times import beat_times
 from ha.heartbeat.model import parse
 from ha.heartbeat.model.ticks import next_tick
-from ha.machine import Arm, Disarm, Fired, Wall
+from ha.lib.machine import Arm, Disarm, Fired, Wall
 from tests.unit.heartbeat.wire_world import WALL_OFFSET_MS, World
 
 KEEPALIVE, DEADTIME = 200, 1000

@@ -11,7 +11,7 @@ from ha.heartbeat.core import build
 from ha.heartbeat.io.keyfile import POLL_INTERVAL_MS, KeyFile
 from ha.heartbeat.model import AuthKeys, parse, parse_authkeys
 from ha.heartbeat.model.authkeys import WatchKeys
-from ha.machine import Execute, Finished, Note, Started
+from ha.lib.machine import Execute, Finished, Note, Started
 from ha.root import Root
 from tests.unit.heartbeat.test_media import HandDrivenLoop
 from tests.unit.heartbeat.wire_world import KEYS, World

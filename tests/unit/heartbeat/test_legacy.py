@@ -21,7 +21,7 @@ from ha.heartbeat.model.wire import (
     unpack,
 )
 from ha.heartbeat.msg import ApiFrame
-from ha.machine import Client, Packet, Received, Send, Wire
+from ha.lib.machine import Client, Packet, Received, Send, Wire
 from tests.unit.heartbeat.wire_world import KEYS, World
 
 WIRE = Wire("bcast eth0", "10.0.0.2:40000")

@@ -14,7 +14,7 @@ from ha.heartbeat.io import udp
 from ha.heartbeat.io.media import MAX_PACKETS_PER_WAKE, OPENERS, RETRY_MS, Media
 from ha.heartbeat.model import Medium, parse
 from ha.heartbeat.msg import PortClosed
-from ha.machine import Packet, Received, Wire
+from ha.lib.machine import Packet, Received, Wire
 
 
 class HandDrivenLoop:

@@ -7,7 +7,7 @@ import gc
 
 from ha.heartbeat.model.wire import Fields, encode_unsigned
 from ha.heartbeat.msg import ApiFrame
-from ha.machine import Client, Lost, Packet, Received, Wire
+from ha.lib.machine import Client, Lost, Packet, Received, Wire
 from tests.unit.heartbeat.wire_world import Weather, World
 
 FEW = 10  # objects that a warm interpreter may leave for other reasons

@@ -12,7 +12,7 @@ from ha.heartbeat.core.transmitter import Transmitter
 from ha.heartbeat.model.wire import Value, unpack
 from ha.heartbeat.msg import ModuleStatus, Transmit
 from ha.ipc import limits
-from ha.machine import Local, Note, Received, Send, Wire
+from ha.lib.machine import Local, Note, Received, Send, Wire
 from tests.unit.heartbeat.wire_world import KEYS, Weather, World
 
 MIB = 1024 * 1024

@@ -18,7 +18,7 @@ from ha.heartbeat.msg import (
     NothingRuns,
     Strangers,
 )
-from ha.machine import Client, Note, Packet, Persist, Received, Reply, Send, Started, Stopping, Wall, Wire
+from ha.lib.machine import Client, Note, Packet, Persist, Received, Reply, Send, Started, Stopping, Wall, Wire
 from tests.unit.heartbeat import wire_world
 from tests.unit.heartbeat.wire_world import KEYS, WALL_OFFSET_MS, Weather, World
 

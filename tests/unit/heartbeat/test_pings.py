@@ -8,7 +8,7 @@ import pytest
 from ha.heartbeat.core import build
 from ha.heartbeat.io.icmp import HEADER, checksum
 from ha.heartbeat.model import HaCfError, parse
-from ha.machine import Note, Packet, Received, Send, Started, Wall, Wire
+from ha.lib.machine import Note, Packet, Received, Send, Started, Wall, Wire
 from tests.unit.heartbeat.wire_world import KEYS, WALL_OFFSET_MS
 
 CONFIG = "node a b\nbcast eth0\nkeepalive 200ms\ndeadtime 2\ndeadping 1\ninitdead 3\n"
@@ -35,7 +35,7 @@ class Alone:
                     self.step(Received(effect.to, effect.message))
 
     def run(self, duration_ms: int) -> None:
-        from ha.machine import Fired
+        from ha.lib.machine import Fired
 
         for _ in range(duration_ms // 200):
             self.now += 200

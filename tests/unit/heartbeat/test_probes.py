@@ -7,7 +7,7 @@ import pytest
 
 from ha.heartbeat.core.probes import PROBE, PROBES
 from ha.heartbeat.model.wire import unpack
-from ha.machine import Fired, Packet, Received, Send, Wire
+from ha.lib.machine import Fired, Packet, Received, Send, Wire
 from tests.unit.heartbeat.wire_world import KEYS, Host, World
 
 

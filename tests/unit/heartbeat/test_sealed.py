@@ -13,7 +13,7 @@ from ha.heartbeat.model import AuthKeys, AuthKeysError, parse, parse_authkeys
 from ha.heartbeat.model.authkeys import render
 from ha.heartbeat.model.wire import BadSignature, Fields, Nonces, WireError, pack, sealed, unpack
 from ha.heartbeat.model.wire.sealed import HEADER, START
-from ha.machine import Outbox, Packet, Received, Send, Started, Wall, Wire
+from ha.lib.machine import Outbox, Packet, Received, Send, Started, Wall, Wire
 from tests.unit.heartbeat.wire_world import WALL_OFFSET_MS, World
 
 SECRET, OTHER = "00112233445566778899aabbccddeeff" * 2, "ff" * 32

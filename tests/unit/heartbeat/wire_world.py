@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 from ha.heartbeat.core import build
 from ha.heartbeat.model import AuthKeys, parse, parse_authkeys
 from ha.heartbeat.msg import Announced, Deliver, LinkStatus, ModuleStatus, NodeStatus, Transmit
-from ha.machine import (
+from ha.lib.machine import (
     Arm,
     Connected,
     Disarm,

@@ -17,7 +17,7 @@ from ha.ipc.client import MAX_RESENDS, Connection, Gone, NotConnected, Rejected
 from ha.ipc.frames import FrameReader, frame
 from ha.ipc.hello import PROTOCOL, Refused, Welcome
 from ha.ipc.limits import MAX_FRAME_BYTES
-from ha.machine import Message
+from ha.lib.machine import Message
 from ha.root import Root
 
 WELCOME = Welcome(protocol=PROTOCOL, name="attrd", node="n1", incarnation="i")

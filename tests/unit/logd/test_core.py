@@ -9,11 +9,7 @@ import json
 import pytest
 
 from ha.ipc import codec
-from ha.logd.core import build
-from ha.logd.core.logd import GATHER_MS, MAX_QUEUED_LINES
-from ha.logd.model import Settings, Write, Written
-from ha.logd.msg import GetLevels, Levels, Record, Reopen, SetLevel
-from ha.machine import (
+from ha.lib.machine import (
     Arm,
     Client,
     Effect,
@@ -28,6 +24,10 @@ from ha.machine import (
     Stopping,
     Wall,
 )
+from ha.logd.core import build
+from ha.logd.core.logd import GATHER_MS, MAX_QUEUED_LINES
+from ha.logd.model import Settings, Write, Written
+from ha.logd.msg import GetLevels, Levels, Record, Reopen, SetLevel
 
 PROGRAM = Client("ha", 1, 0)
 

@@ -8,14 +8,14 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from ha import recording
 from ha.client.source.log_lines import parse
-from ha.escaping import printable
 from ha.ipc import codec
-from ha.log_events import NodeFenced, RecoveryDone, fields_of
+from ha.lib import recording
+from ha.lib.escaping import printable
+from ha.lib.log_events import NodeFenced, RecoveryDone, fields_of
+from ha.lib.machine import Fired, Note
 from ha.logd.model import MAX_EVENT_CHARACTERS, json_line, syslog_line, text_line
 from ha.logd.msg import Record
-from ha.machine import Fired, Note
 
 both_forms = pytest.mark.parametrize("form", [text_line, json_line])
 

@@ -5,11 +5,24 @@ from __future__ import annotations
 
 import pytest
 
+from ha.lib.machine import (
+    Client,
+    Effect,
+    Execute,
+    Finished,
+    Fired,
+    Lost,
+    Machine,
+    Message,
+    Received,
+    Remote,
+    Reply,
+    Send,
+)
 from ha.logd.core import build
 from ha.logd.core.evidence import KEPT_MS, MAX_ARCHIVES, PART_BYTES
 from ha.logd.model import Collect, Collected, Settings
 from ha.logd.msg import EvidencePart, GetEvidence, Record, Reopen, SetLevel
-from ha.machine import Client, Effect, Execute, Finished, Fired, Lost, Machine, Message, Received, Remote, Reply, Send
 
 PROGRAM = Client("ha", 1, 0)
 PEER = Remote("n2", "logd")

@@ -7,12 +7,12 @@ from pathlib import Path
 
 from ha.ipc.disk_files import read_faults
 from ha.ipc.disks import DiskFault
-from ha.log_events import DiskFailed, fields_of
+from ha.lib.log_events import DiskFailed, fields_of
+from ha.lib.machine import Everyone, Execute, Local, Received, Remote, Send
 from ha.logd.core import build
 from ha.logd.io.outlets import File, Outlets
 from ha.logd.model import Settings, Write
 from ha.logd.msg import Record
-from ha.machine import Everyone, Execute, Local, Received, Remote, Send
 from ha.root import Root
 from ha.shell import Loop
 

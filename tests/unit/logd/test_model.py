@@ -7,8 +7,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ha.directives import ConfigError
-from ha.escaping import printable
+from ha.lib.directives import ConfigError
+from ha.lib.escaping import printable
 from ha.logd.model import Settings, read_ha_cf, read_logd_cf, stamp
 
 

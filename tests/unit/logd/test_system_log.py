@@ -8,7 +8,7 @@ import socket
 import pytest
 from msgspec.structs import replace
 
-from ha.log_events import DcElected, NodeDead, OperationFinished, WorkerReady, fields_of
+from ha.lib.log_events import DcElected, NodeDead, OperationFinished, WorkerReady, fields_of
 from ha.logd.daemon import targets
 from ha.logd.io.outlets import Syslog
 from ha.logd.io.settings import read_settings

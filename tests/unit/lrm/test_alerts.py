@@ -9,13 +9,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from ha.lrm.core import build
-from ha.lrm.core.alerts import GUARD_MARGIN_MS, MAX_PARALLEL, MAX_WAITING
-from ha.lrm.io.alerts import alert_job, timestamp
-from ha.lrm.model.alerts import REVIEW_FAILED, settings_of
-from ha.lrm.model.execution import AgentResult, KillAgent, RunAlertAgent
-from ha.lrm.msg import Account, GetAccount, RunAlert
-from ha.machine import (
+from ha.lib.machine import (
     Arm,
     Client,
     Effect,
@@ -31,6 +25,12 @@ from ha.machine import (
     Started,
     Wall,
 )
+from ha.lrm.core import build
+from ha.lrm.core.alerts import GUARD_MARGIN_MS, MAX_PARALLEL, MAX_WAITING
+from ha.lrm.io.alerts import alert_job, timestamp
+from ha.lrm.model.alerts import REVIEW_FAILED, settings_of
+from ha.lrm.model.execution import AgentResult, KillAgent, RunAlertAgent
+from ha.lrm.msg import Account, GetAccount, RunAlert
 from ha.root import Root
 from ha.runner.model import Adopted
 from tests.unit.lrm.world import order

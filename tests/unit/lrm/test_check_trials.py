@@ -3,10 +3,10 @@
 
 import pytest
 
+from ha.lib.machine import Lost
 from ha.lrm.core.check_trials import MAX_PARALLEL
 from ha.lrm.model.peers import CRMD
 from ha.lrm.msg import CheckOutcome, CheckTrial, CheckTrialsEnded, RunCheckTrials
-from ha.machine import Lost
 from tests.unit.lrm.test_checks import PASSES, REFUSED, STUCK, Checked
 from tests.unit.lrm.world import order, told
 

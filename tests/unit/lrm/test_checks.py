@@ -4,10 +4,10 @@
 import pytest
 
 from ha.cib.language.checks import IN_OPERATION, for_operation
+from ha.lib.machine import Finished
 from ha.lrm.core.emergency_stop import STOP_ORDER_WAIT_MS
 from ha.lrm.model.execution import CHECK_JOB_PREFIX, AgentResult, CheckResult, Done, KillAgent, RunCheck
 from ha.lrm.msg import Account, CancelOperation, ForgetResource, GetAccount
-from ha.machine import Finished
 from ha.rmd.msg import ResourcesStopped, StopResources
 from tests.unit.lrm.world import Behaviour, World, order, told
 

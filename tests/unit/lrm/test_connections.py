@@ -7,10 +7,10 @@ import contextlib
 
 import pytest
 
+from ha.lib.machine import Connected, Local, Lost, Received, Send
 from ha.lrm.core.forwarding import START_RETRY_MS
 from ha.lrm.core.jobs import GUARD_MARGIN_MS
 from ha.lrm.msg import ForgetResource, Resource, RunOperation
-from ha.machine import Connected, Local, Lost, Received, Send
 from ha.remote.msg import ConnectionLost, ConnectionOperation, ConnectionOperationDone, HoldConnections
 from ha.rmd.msg import ResourcesStopped, StartWorker, StopResources
 from tests.unit.lrm.world import Killed, World, order, told

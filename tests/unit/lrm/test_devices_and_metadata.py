@@ -3,10 +3,10 @@
 
 from __future__ import annotations
 
+from ha.lib.machine import Client, Local, Received
 from ha.lrm.core.jobs import GUARD_MARGIN_MS
 from ha.lrm.model.execution import MetadataRead
 from ha.lrm.msg import Agents, GetMetadata, ListAgents, Metadata
-from ha.machine import Client, Local, Received
 from ha.stonith.msg import DeviceOperation, DeviceOperationDone
 from tests.unit.lrm.world import World, order, told
 

@@ -3,10 +3,10 @@
 
 import pytest
 
+from ha.lib.machine import Finished, Lost
 from ha.lrm.model.execution import DRILL_JOB_PREFIX, Done, KillAgent, RunAgent, RunDrillJob
 from ha.lrm.model.peers import CRMD
 from ha.lrm.msg import DrillEnded, RunDrill
-from ha.machine import Finished, Lost
 from ha.rmd.msg import StopResources
 from tests.unit.lrm.world import World, order
 

@@ -6,10 +6,10 @@ from __future__ import annotations
 import pytest
 
 from ha.cib.model.stop_chain import StopOrder
+from ha.lib.machine import Client, Received
 from ha.lrm.core.emergency_stop import OWN_TRANSITION_KEY, STOP_ORDER_WAIT_MS
 from ha.lrm.model.execution import AgentResult, RunAgent
 from ha.lrm.msg import ForgetResource, RunOperation
-from ha.machine import Client, Received
 from ha.rmd.msg import ResourcesStopped, StopResources
 from tests.unit.lrm.world import Behaviour, World, lasting, order, told
 

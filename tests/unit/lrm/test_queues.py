@@ -10,6 +10,7 @@ import pytest
 from msgspec.structs import replace
 
 from ha.ccm.msg import ViewId
+from ha.lib.machine import Client, Message, Received, Remote, Wall
 from ha.lrm.core.slots import MAX_STOPS
 from ha.lrm.model.execution import AgentResult, RunAgent
 from ha.lrm.model.queue import ResourceQueue
@@ -26,7 +27,6 @@ from ha.lrm.msg import (
     RunOperation,
     WithdrawBeginnings,
 )
-from ha.machine import Client, Message, Received, Remote, Wall
 from tests.unit.lrm.world import WALL_OFFSET_MS, Behaviour, Killed, World, lasting, order, sequence, told
 
 

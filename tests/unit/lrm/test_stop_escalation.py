@@ -5,8 +5,8 @@ from __future__ import annotations
 
 import pytest
 
+from ha.lib.machine import Note
 from ha.lrm.model.execution import AgentResult, GatherEvidence, RunAgent
-from ha.machine import Note
 from tests.unit.lrm.world import Behaviour, Killed, World, order, sequence, told
 
 ALLOWED = {"CRM_meta_kill_if_stop_fails": "true"}

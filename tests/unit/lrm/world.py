@@ -13,6 +13,18 @@ from functools import partial
 from msgspec.structs import replace
 
 from ha.cib.model.stop_chain import StopOrder
+from ha.lib.machine import (
+    Connected,
+    Effect,
+    Execute,
+    Finished,
+    Local,
+    Received,
+    Reply,
+    Send,
+    Wall,
+)
+from ha.lib.machine import Message as AnyMessage
 from ha.lrm.core import build
 from ha.lrm.model.execution import (
     AdoptAgents,
@@ -40,18 +52,6 @@ from ha.lrm.model.execution import (
     WatchProcess,
 )
 from ha.lrm.msg import Message, OperationResult, Resource, RunOperation
-from ha.machine import (
-    Connected,
-    Effect,
-    Execute,
-    Finished,
-    Local,
-    Received,
-    Reply,
-    Send,
-    Wall,
-)
-from ha.machine import Message as AnyMessage
 from ha.runner.model import Adopted, AdoptedJob
 from tests.harness import Killed as Killed
 from tests.harness import Simulation, Worker

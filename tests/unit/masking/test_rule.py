@@ -10,7 +10,7 @@ from urllib.parse import quote
 import pytest
 from lxml import etree
 
-from ha.masking import MASK, RECIPIENT, declared_secret, is_secret_name, mask, mask_output, mask_value, secrets_in
+from ha.lib.masking import MASK, RECIPIENT, declared_secret, is_secret_name, mask, mask_output, mask_value, secrets_in
 
 SECRET = "Tr0ub4dor"
 EMBEDDED = [

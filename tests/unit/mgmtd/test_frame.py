@@ -12,7 +12,7 @@ from litestar.testing import TestClient
 from lxml import etree
 
 from ha.client.status.model import NodeStatus, ResourceStatus, Status
-from ha.directives import ConfigError
+from ha.lib.directives import ConfigError
 from ha.mgmtd.blocking import RecentResults, Threads
 from ha.mgmtd.documents import masked
 from ha.mgmtd.errors import ApiError, error_response

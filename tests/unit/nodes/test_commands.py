@@ -7,7 +7,7 @@ import pytest
 
 from ha.admin.nodes.creating import Creation
 from ha.client.errors import ClientError
-from ha.environment.settings import standby_marker
+from ha.lib.environment.settings import standby_marker
 
 ADD = "n4=192.0.2.4"
 

@@ -30,10 +30,10 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.proposals import Result
 from ha.corosync.io import conf
-from ha.environment.settings import standby_marker
 from ha.heartbeat.model import authkeys
 from ha.heartbeat.model.ha_cf_parser import parse
 from ha.heartbeat.msg import NodeLine, Nodes
+from ha.lib.environment.settings import standby_marker
 from ha.root import Root
 from ha.runner import secrets
 from tests.unit.backup.machines import cib

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from ha.cib.msg import CibCopy, CibGone, ReadCib, Version
-from ha.machine import Connected, Effect, Execute, Finished, Local, Note, Received, Send
+from ha.lib.machine import Connected, Effect, Execute, Finished, Local, Note, Received, Send
 from ha.pe.core import build
 from ha.pe.io import decisions, saved_inputs
 from ha.pe.io.cached_cib import CachedCib
@@ -119,7 +119,7 @@ def test_a_missing_folder_does_not_prevent_scheduling() -> None:
 def test_a_hanging_disk_does_not_prevent_scheduling(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     thawed, writer, request = threading.Event(), InputWriter(inputs(tmp_path)), Decide(cib(), NOW)
     monkeypatch.setattr("ha.pe.io.saved_inputs.SAVE_TIMEOUT_S", 0.01)
-    monkeypatch.setattr("ha.whole_file.replace", lambda *_, **__: thawed.wait())
+    monkeypatch.setattr("ha.lib.whole_file.replace", lambda *_, **__: thawed.wait())
     results = [decide(request, writer, CachedCib(None)) for _ in range(2)]
     thawed.set()
     assert [(each.saved_as, each.error, bool(each.graph)) for each in results] == [("", "", True)] * 2

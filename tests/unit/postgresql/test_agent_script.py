@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from ha.errors import Error
+from ha.lib.errors import Error
 from ha.postgresql.server import node_names
 from ha.root import shipped
 

@@ -3,7 +3,7 @@
 
 import pytest
 
-from ha.errors import Error
+from ha.lib.errors import Error
 from ha.postgresql.positions import (
     Position,
     Switch,

@@ -7,7 +7,7 @@ from lxml import etree
 
 from ha.cib.msg import Write
 from ha.ipc import codec
-from ha.machine import Arm, Connected, Disarm, Fired, Local, Note, Outbox, Received, Send, Started, Wall
+from ha.lib.machine import Arm, Connected, Disarm, Fired, Local, Note, Outbox, Received, Send, Started, Wall
 from ha.remote.core.proxy.router import Proxy
 from tests.unit.cib.world import World
 

@@ -3,8 +3,8 @@
 
 import pytest
 
+from ha.lib.machine import Connected, Received
 from ha.lrm.msg import OperationResult
-from ha.machine import Connected, Received
 from ha.remote.model import frames
 from ha.remote.model.channel import Failed, Opened
 from ha.remote.msg import (

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """connectd masks the secrets of a resource in the results of a remote node."""
 
+from ha.lib.machine import Received
 from ha.lrm.msg import GetMetadata, Metadata, OperationResult
-from ha.machine import Received
 from ha.remote.core.agent_secrets import WITHHELD
 from ha.remote.core.context import LRMD
 from tests.unit.remote.scripted_host import Bench

@@ -12,7 +12,7 @@ from lxml import etree
 from ha.attrd.msg import Attribute, Attributes, QueryAttributes, UpdateAttribute, Updated
 from ha.cib.msg import Answer, Forward, PeerFencing, Query, Write
 from ha.crm.msg import Cleanup, Done, FailResource, GetState, State
-from ha.machine import Connected, Local, Lost
+from ha.lib.machine import Connected, Local, Lost
 from ha.proxy.core import tasks
 from ha.remote.core.proxy import router
 from ha.stonith.msg import FenceEvent, FenceHistory, GetFenceHistory

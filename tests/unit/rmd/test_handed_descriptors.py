@@ -9,8 +9,8 @@ import socket
 
 import pytest
 
-from ha import system_calls
 from ha.apphbd.io.beats import inherited_line
+from ha.lib import system_calls
 from ha.rmd.io.child import FIRST_HANDED, prepare_descriptors
 from ha.rmd.io.pair import BeatLine
 from ha.rmd.model import APPHBD

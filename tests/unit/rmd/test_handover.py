@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ha.directives import ConfigError
+from ha.lib.directives import ConfigError
 from ha.rmd.core.handover import MAX_TEXT_BYTES, FormerWorker, Handover, from_text, rounds, to_text
 from ha.rmd.io import handover
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from ha import whole_file
+from ha.lib import whole_file
 from ha.rmd.daemon import _read_stanzas
 from ha.rmd.io.config_check import verify
 from ha.rmd.io.directories import DirectoryError

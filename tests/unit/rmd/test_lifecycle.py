@@ -5,7 +5,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ha.machine import Connected, Execute, Local, Note, Send
+from ha.lib.machine import Connected, Execute, Local, Note, Send
 from ha.rmd.core.actions import (
     EndWorkers,
     ExecuteNewImage,

@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ha.directives import ConfigError
+from ha.lib.directives import ConfigError
 from ha.rmd.model import Escalation, Recovery, Reset, Settings, WorkerFunction, read_rmd_cf, recovery, worker_function
 
 

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from ha.apphbd.msg import Promised
-from ha.directives import ConfigError
+from ha.lib.directives import ConfigError
 from ha.rmd.io.notify import PLACE, NotifySocket, owner_of
 from ha.rmd.model.notify import NotifySettings, notify_settings, refuse_for_worker
 from ha.root import Root

@@ -12,7 +12,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ha.apphbd.msg import ClientEvent
-from ha.machine import Effect, Execute, Note
+from ha.lib.machine import Effect, Execute, Note
 from ha.rmd.core.lifecycle import TimePassed
 from ha.rmd.core.recoveries import (
     BUSY_RETRY_MS,

@@ -11,7 +11,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ha.directives import MAX_CONFIG_BYTES, ConfigError
+from ha.lib.directives import MAX_CONFIG_BYTES, ConfigError
 from ha.rmd.io.accounts import find_account
 from ha.rmd.model.recoverymgrd import MAX_ACTIONS, RecoveryStanza, read_recoverymgrd_conf
 

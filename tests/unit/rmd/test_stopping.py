@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from ha import system_calls
+from ha.lib import system_calls
 from ha.rmd.io import stopping
 from ha.root import Root
 

@@ -12,7 +12,7 @@ import subprocess
 
 import pytest
 
-from ha import system_calls
+from ha.lib import system_calls
 from ha.rmd.daemon import EXIT_FAILED, main_cli
 
 

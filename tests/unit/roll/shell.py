@@ -9,8 +9,8 @@ import subprocess
 
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.lib.ssh import Login
 from ha.root import Root
-from ha.ssh import Login
 
 HARMLESS = ("sh", "cat", "mkdir", "flock", "setsid", "true")
 STAND_IN = """#!/bin/sh

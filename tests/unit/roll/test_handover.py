@@ -14,8 +14,8 @@ from ha.admin.roll.steps import Event
 from ha.admin.roll.successor import Node, print_event
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.lib.ssh import Login
 from ha.root import Root
-from ha.ssh import Login
 from tests.unit.roll.shell import HANGS
 
 JOB = Job(("echo", "it's $HOME", "%s\\n"), reboot=True)

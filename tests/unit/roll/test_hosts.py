@@ -14,9 +14,9 @@ from ha.admin.roll.hosts import Hosts
 from ha.apphbd.model import PLAYGROUND_MARKER
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.lib.ssh import CONNECTION_LOST
 from ha.root import Root, kernel_boot_id
 from ha.runner.places import SYSTEM_PATH
-from ha.ssh import CONNECTION_LOST
 from tests.unit.roll.shell import HANGS
 
 NODES = ("n1", "n2", "n3")

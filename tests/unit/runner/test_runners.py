@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from ha import system_calls
+from ha.lib import system_calls
 from ha.runner.model import AdoptedJob, End, Holder, Job
 from ha.runner.process import fork_runner, has_ended, start_ticks
 from ha.runner.runners import OnEnd, Runners

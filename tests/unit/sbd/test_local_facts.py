@@ -10,11 +10,11 @@ import pytest
 
 from ha.client.check.sbd import sbd_findings
 from ha.config.convert import older_cib
+from ha.lib.saved_text import ConfigError
+from ha.lib.sbd.model import Daemon
+from ha.lib.sbd.settings import read_sbd_settings, refuse_shared_watchdog
+from ha.lib.sbd.watchers import find_daemon
 from ha.root import Root
-from ha.saved_text import ConfigError
-from ha.sbd.model import Daemon
-from ha.sbd.settings import read_sbd_settings, refuse_shared_watchdog
-from ha.sbd.watchers import find_daemon
 
 GENERATOR = Path(__file__).parents[3] / "init/heartbeat-sbd-generator"
 GOOD = "SBD_DEVICE=/dev/a\nSBD_PACEMAKER=no\nSBD_SYNC_RESOURCE_STARTUP=no\n"

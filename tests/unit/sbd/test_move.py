@@ -18,8 +18,8 @@ from ha.apphbd.model.driver import Driver
 from ha.ccm.msg import LayerSettings
 from ha.client.check.sbd import sbd_findings
 from ha.config.convert import older_cib
-from ha.sbd.model import Usage
-from ha.sbd.settings import PROGRAM, SbdSettings
+from ha.lib.sbd.model import Usage
+from ha.lib.sbd.settings import PROGRAM, SbdSettings
 from ha.stonith.model.sbd_lease import SbdSetup
 from tests.documents import REPOSITORY, steps
 from tests.unit.sbd.test_local_facts import fill_proc, node_with

@@ -6,7 +6,7 @@ from __future__ import annotations
 import pytest
 
 from ha.client.check.sbd import sbd_timeout_findings
-from ha.sbd import header
+from ha.lib.sbd import header
 from ha.stonith.io.sbd import default_disks
 from tests.unit.sbd.test_local_facts import node_with
 

@@ -9,9 +9,9 @@ from ha.cli.render import fencing as render
 from ha.client.check import sbd as check
 from ha.client.status.observations import Observations
 from ha.client.status.verdict import judge
+from ha.lib.sbd.header import read_slot_name
+from ha.lib.sbd.watchers import find_daemon
 from ha.pe.view import view_of
-from ha.sbd.header import read_slot_name
-from ha.sbd.watchers import find_daemon
 from tests.unit.sbd.test_local_facts import CIB, GOOD, INQUISITOR, fill_proc, node_with
 from tests.unit.stonith.test_sbd_lease import status
 from tests.unit.stonith.test_sbd_slots import cluster

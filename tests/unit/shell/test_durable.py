@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from ha import whole_file
 from ha.ipc.limits import MAX_PERSISTED_BYTES
-from ha.machine import Persist
+from ha.lib import whole_file
+from ha.lib.machine import Persist
 from ha.shell import durable, pair_file
 from ha.shell.durable import Store
 

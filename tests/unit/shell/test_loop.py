@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from ha.machine import Arm, Disarm, Effect, Event, Fired, Instant, Started
+from ha.lib.machine import Arm, Disarm, Effect, Event, Fired, Instant, Started
 from ha.root import Root
 from ha.shell import loop, run_worker
 from ha.shell.beats import Beater

@@ -11,8 +11,8 @@ import pytest
 
 from ha.ipc import disk_files
 from ha.ipc.disks import WRITE_TIMEOUT_MS, DiskFault, failure_note, recovery_note
-from ha.log_events import DiskFailed, DiskRecovered
-from ha.machine import Finished, Keep, Note, Persist
+from ha.lib.log_events import DiskFailed, DiskRecovered
+from ha.lib.machine import Finished, Keep, Note, Persist
 from ha.root import Root
 from ha.shell.durable import Store, WorkerFiles
 from ha.shell.loop import Loop

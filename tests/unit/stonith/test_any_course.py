@@ -6,7 +6,7 @@ from __future__ import annotations
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from ha.machine import Message
+from ha.lib.machine import Message
 from ha.stonith.model.execution import FenceAgentResult, RunFenceAgent
 from ha.stonith.msg import Fenced, FenceNode
 from tests.unit.stonith.world import Behaviour, Killed, World, primitive

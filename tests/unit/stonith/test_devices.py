@@ -9,7 +9,7 @@ from lxml import etree
 from ha.cib.model.diff import diff_of
 from ha.cib.model.document import Document
 from ha.cib.msg import Answer, Changed, Version
-from ha.machine import Outbox, Send
+from ha.lib.machine import Outbox, Send
 from ha.runner.model import End
 from ha.stonith.core.registry import Registry
 from ha.stonith.core.sbd_reports import SbdReports

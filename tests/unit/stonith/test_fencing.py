@@ -10,7 +10,7 @@ import pytest
 from ha.ccm.msg import ViewId
 from ha.cib.msg import Changed, Version
 from ha.heartbeat.msg import ModuleStatus
-from ha.machine import Local, Message, Received, Remote
+from ha.lib.machine import Local, Message, Received, Remote
 from ha.stonith.core.survivors import ANSWER_WAIT_MS
 from ha.stonith.model.execution import FenceAgentResult, RunFenceAgent
 from ha.stonith.msg import (

@@ -8,9 +8,9 @@ from msgspec.structs import replace
 
 from ha.ccm.msg import ViewId
 from ha.cib.language.history import NOT_RUNNING
-from ha.log_events import FencingRequested
-from ha.machine import Connected, Local, Note, Outbox, Received, Remote
-from ha.sbd.model import Daemon
+from ha.lib.log_events import FencingRequested
+from ha.lib.machine import Connected, Local, Note, Outbox, Received, Remote
+from ha.lib.sbd.model import Daemon
 from ha.stonith.core.confirmations import Confirmations
 from ha.stonith.core.executor import MAX_WAITING_TASKS
 from ha.stonith.core.watchdogs import Watchdogs

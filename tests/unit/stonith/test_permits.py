@@ -6,7 +6,7 @@ from __future__ import annotations
 import pytest
 
 from ha.ccm.msg import ViewProof
-from ha.machine import Connected, Local, Received
+from ha.lib.machine import Connected, Local, Received
 from ha.stonith.core.permits import MAX_AGE_MS, MAX_WAIT_MS, NO_PROOF, NO_QUORUM
 from ha.stonith.msg import Fenced, FenceNode
 from tests.unit.stonith.world import FAILS, OK, POWER, World, primitive

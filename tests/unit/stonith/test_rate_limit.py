@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import pytest
 
-from ha.machine import Local, Received
+from ha.lib.machine import Local, Received
 from ha.stonith.msg import Fenced, FenceForProgram, FenceNode, FencingStatus, GetFencingStatus
 from tests.unit.stonith.world import POWER, WALL_OFFSET_MS, World, primitive
 

@@ -6,7 +6,7 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from ha.machine import Local, Received
+from ha.lib.machine import Local, Received
 from ha.stonith.model.configuration import parse_configuration
 from ha.stonith.msg import (
     BY_HAND,

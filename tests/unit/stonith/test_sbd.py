@@ -5,8 +5,8 @@ from __future__ import annotations
 
 import pytest
 
-from ha.machine import Received, Remote
-from ha.sbd.model import Daemon
+from ha.lib.machine import Received, Remote
+from ha.lib.sbd.model import Daemon
 from ha.stonith.model.device import Device
 from ha.stonith.model.sbd import SbdWatchers, uses_sbd
 from ha.stonith.msg import (

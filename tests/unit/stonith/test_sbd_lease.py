@@ -7,7 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from ha.ccm.msg import LayerSettings
-from ha.machine import Local, Lost, Received, Remote
+from ha.lib.machine import Local, Lost, Received, Remote
 from ha.stonith.model.sbd_lease import SbdSetup, wait_ms
 from ha.stonith.msg import GetFencingStatus, SbdLease, SelfFencers, WantSbdLease
 from tests.unit.stonith.test_sbd import DISK, EITHER, sbd

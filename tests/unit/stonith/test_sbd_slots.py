@@ -6,7 +6,7 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from ha.machine import Finished, Received, Remote
+from ha.lib.machine import Finished, Received, Remote
 from ha.stonith.model.device import Device
 from ha.stonith.model.execution import FenceAgentResult
 from ha.stonith.model.sbd_slot import find_mistake, writes_to

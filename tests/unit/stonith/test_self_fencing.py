@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import pytest
 
-from ha.machine import Received
+from ha.lib.machine import Received
 from ha.stonith.msg import (
     Devices,
     FencesItself,

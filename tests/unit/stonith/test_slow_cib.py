@@ -2,7 +2,7 @@
 """stonithd asks a slow cib less and less often, and accepts its late answer."""
 
 from ha.cib.msg import Answer
-from ha.machine import Arm, Outbox, Send
+from ha.lib.machine import Arm, Outbox, Send
 from ha.stonith.core.registry import Registry
 
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The node that calls a fence agent waits for the agent's metadata, even if the coordinator has read it already."""
 
-from ha.machine import Finished
+from ha.lib.machine import Finished
 from ha.stonith.core.registry import METADATA_WAIT_MS
 from ha.stonith.model.execution import FenceMetadata
 from ha.stonith.msg import DrillDevices

@@ -7,7 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from ha.heartbeat.msg import ModuleStatus
-from ha.machine import Local, Received, Remote
+from ha.lib.machine import Local, Received, Remote
 from ha.stonith.core.survivors import ANSWER_WAIT_MS, RETURNED_WAIT_MS
 from ha.stonith.msg import ROLL_CALL, DeviceRan, RunDevice
 from tests.unit.stonith.world import METADATA, POWER, World, primitive

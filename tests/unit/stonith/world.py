@@ -10,7 +10,7 @@ from functools import partial
 from ha.ccm.msg import EventName, GetViewProof, Member, MembershipEvent, View, ViewId, ViewProof
 from ha.cib.msg import Answer, Changed, Query, Subscribe, Version
 from ha.heartbeat.msg import ModuleStatus
-from ha.machine import (
+from ha.lib.machine import (
     Client,
     Connected,
     Effect,
@@ -26,8 +26,8 @@ from ha.machine import (
     Send,
     Wall,
 )
+from ha.lib.sbd.model import Daemon
 from ha.runner.model import Adopted, AdoptedJob
-from ha.sbd.model import Daemon
 from ha.stonith.core import build
 from ha.stonith.model.execution import (
     AdoptFenceAgents,

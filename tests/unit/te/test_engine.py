@@ -6,7 +6,7 @@ from __future__ import annotations
 import pytest
 
 from ha.ccm.msg import ViewId
-from ha.machine import Arm, Connected, Disarm, Effect, Fired, Local, Lost, Received, Send, Started
+from ha.lib.machine import Arm, Connected, Disarm, Effect, Fired, Local, Lost, Received, Send, Started
 from ha.te.core import Engine, build
 from ha.te.msg import AbortTransition, ActionDone, RequestAction, StartTransition, TransitionDone
 

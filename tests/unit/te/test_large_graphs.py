@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from ha.machine import Arm, Fired, Lost
+from ha.lib.machine import Arm, Fired, Lost
 from ha.te.core.engine import CONTINUE_TIMER, STEP_PIECES
 from ha.te.msg import AbortTransition
 from tests.unit.te.test_engine import CRMD, Bench, fence, graph, rsc

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from ha.machine import Send
+from ha.lib.machine import Send
 from ha.te.msg import GuestFenced, MaintenanceChanged
 from tests.unit.te.test_engine import Bench, graph, rsc
 

@@ -13,9 +13,9 @@ from pathlib import Path
 
 import pytest
 
-from ha import system_calls
 from ha.client.errors import ClientError
 from ha.crm.msg import State
+from ha.lib import system_calls
 from ha.rmd.io import image
 from ha.shell import Loop
 from ha.toolsd import producer_process

@@ -3,7 +3,7 @@
 
 import pytest
 
-from ha.machine import Arm, Execute, Finished, Fired, Note, Started, Wall
+from ha.lib.machine import Arm, Execute, Finished, Fired, Note, Started, Wall
 from ha.toolsd import core
 from ha.toolsd.model import Busy, Demote, Exit, Failed, Kill, NotDc, Producer, Refreshed, Run, Sample, Upgraded
 

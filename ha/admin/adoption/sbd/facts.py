@@ -14,12 +14,12 @@ from ha.apphbd.model.driver import Driver, Kind
 from ha.ccm.msg import LayerSettings
 from ha.corosync.io import active, conf
 from ha.corosync.model.settings import layer_settings
+from ha.lib.saved_text import ConfigError
+from ha.lib.sbd.header import read_timeouts_s
+from ha.lib.sbd.model import Usage
+from ha.lib.sbd.settings import SbdSettings, canonical_watchdog, read_settings_file
+from ha.lib.sbd.watchers import PROC, find_usage
 from ha.root import Root
-from ha.saved_text import ConfigError
-from ha.sbd.header import read_timeouts_s
-from ha.sbd.model import Usage
-from ha.sbd.settings import SbdSettings, canonical_watchdog, read_settings_file
-from ha.sbd.watchers import PROC, find_usage
 from ha.stonith.io.sbd import read_setup
 from ha.stonith.model.sbd_lease import SbdSetup
 

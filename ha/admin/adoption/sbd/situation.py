@@ -13,7 +13,7 @@ from ha.cib.language.option_sets import cluster_options
 from ha.cib.language.options import ClusterOptions
 from ha.cib.language.parse import parse_own
 from ha.cib.language.values import milliseconds
-from ha.sbd.model import disks_needed
+from ha.lib.sbd.model import disks_needed
 from ha.stonith.model.configuration import parse_configuration
 
 WITH_DISK = "sbd with a disk"

@@ -14,8 +14,8 @@ from ha.admin.adoption.sbd.facts import SbdFacts
 from ha.admin.adoption.sbd.situation import Situation, Step
 from ha.cib.language.options import ClusterOptions
 from ha.crm.model.self_fencing import least_corosync_timeout_ms, least_wait_ms
-from ha.environment.files import SBD_FILES
-from ha.sbd.settings import DEFAULT_WATCHDOG
+from ha.lib.environment.files import SBD_FILES
+from ha.lib.sbd.settings import DEFAULT_WATCHDOG
 
 ONE_NODE = "on one node"
 EVERY_NODE = "on every node"

@@ -35,7 +35,7 @@ from ha.client.source.cib import read_cib
 from ha.client.source.cib_choice import chosen_file
 from ha.client.source.durations import DurationError, parse_duration
 from ha.client.source.pending_operations import without_hidden_operations
-from ha.escaping import printable
+from ha.lib.escaping import printable
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.document import CibError
 from ha.pe.view import is_there, view_of

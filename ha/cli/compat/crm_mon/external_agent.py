@@ -21,7 +21,7 @@ from ha.cib.language.values import integer
 from ha.cli.render.operation_words import STATUS_WORDS
 from ha.client.fence_state.history import sentence
 from ha.client.source.operation_history import resource_entries, states_online
-from ha.escaping import printable
+from ha.lib.escaping import printable
 from ha.pe.core.status.history_facts import expected_exit_code
 from ha.pe.model.cluster import Cluster
 from ha.pe.view import RC_WORDS

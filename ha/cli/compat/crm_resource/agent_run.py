@@ -18,7 +18,7 @@ from ha.cli.compat.crm_resource.session import CommandError
 from ha.cli.render.api_form import installed_form
 from ha.cli.render.operation_words import rc_in_xml, status_words
 from ha.client.exit_codes import Exit
-from ha.escaping import printable, printable_lines
+from ha.lib.escaping import printable, printable_lines
 from ha.lrm.msg import Resource as Agent
 from ha.pe.view import RC_WORDS
 

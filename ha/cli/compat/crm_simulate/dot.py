@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ha.cib.language.history import notify_key, operation_key
-from ha.escaping import printable
+from ha.lib.escaping import printable
 from ha.pe.model.action import ADDED_TO_GRAPH, IF_ON_SAME_NODE_OR_TARGET, NONE, OPTIONAL, PSEUDO
 from ha.pe.model.cluster import Action, Cluster
 

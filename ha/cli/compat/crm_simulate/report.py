@@ -16,7 +16,7 @@ from ha.cli.compat.crm_simulate.options import PROGRAM
 from ha.cli.compat.crm_simulate.status import Shown, append, lines
 from ha.cli.render.status_text import resource_counts
 from ha.cli.render.xml_result import XmlResult
-from ha.escaping import printable
+from ha.lib.escaping import printable
 from ha.pe.model.cluster import Cluster
 from ha.pe.simulate.item import Item
 

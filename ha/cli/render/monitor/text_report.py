@@ -22,7 +22,7 @@ from ha.cli.render.resource_text import group_title, resource_lines
 from ha.cli.render.status_style import is_listed
 from ha.cli.render.status_text import feature_set, node_label, node_lines, node_text, resource_counts
 from ha.client.source.operation_history import ResourceHistory, states_online
-from ha.escaping import printable, printable_columns
+from ha.lib.escaping import printable, printable_columns
 from ha.pe.model.cluster import Cluster, FailedOperation, Resource
 from ha.pe.model.node import FEATURE_SET_ATTRIBUTE
 from ha.pe.view import RC_WORDS, is_shown, moment

@@ -32,7 +32,7 @@ from __future__ import annotations
 
 from ha.corosync.core.membership.context import Context
 from ha.corosync.core.membership.machine import Membership
-from ha.machine import Machine
+from ha.lib.machine import Machine
 
 INITDEAD_MS = 10_000
 """How long nodes that start without a cluster wait for the others, which they would otherwise fence."""

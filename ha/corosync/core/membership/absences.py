@@ -8,7 +8,7 @@ from collections.abc import Set
 from ha.corosync.core.membership.context import Context
 from ha.corosync.core.membership.ring import Ring
 from ha.corosync.model.settings import Settings
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 TIMER = "absences"
 MIN_RETURN_MS = 2_800

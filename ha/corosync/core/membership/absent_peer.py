@@ -9,7 +9,7 @@ from ha.corosync.core.membership.agreement import Agreement
 from ha.corosync.core.membership.context import Context
 from ha.corosync.core.membership.ring import Ring
 from ha.corosync.core.membership.views import Views
-from ha.machine import Local
+from ha.lib.machine import Local
 
 
 class AbsentPeer:

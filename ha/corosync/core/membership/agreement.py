@@ -22,7 +22,7 @@ from ha.corosync.core.membership.wire import Accept, Leaving, Proposal, Report
 from ha.corosync.model import quorum
 from ha.corosync.model.api import GroupChanged, Process, RingChanged
 from ha.corosync.model.standing import Standing
-from ha.log_events import ViewProposed
+from ha.lib.log_events import ViewProposed
 
 BOOTING = "booting"
 

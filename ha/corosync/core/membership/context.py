@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from ha.ccm.model import StateError
 from ha.corosync.core.membership import state
 from ha.corosync.core.membership.state import State
-from ha.machine import Instant, Local, Outbox, Persist, Started
+from ha.lib.machine import Instant, Local, Outbox, Persist, Started
 
 
 class Context(Outbox):

@@ -17,7 +17,7 @@ from ha.corosync.core.membership import wire
 from ha.corosync.core.membership.context import Context
 from ha.corosync.core.membership.ring import Ring
 from ha.corosync.core.session import Session
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 ECHO, OVERDUE = "echo", "echo-overdue"
 HUNG_DEADTIMES = 2

@@ -7,7 +7,7 @@ from ha.ccm.msg import Ended
 from ha.corosync.core.membership.context import Context
 from ha.corosync.core.membership.views import Views
 from ha.corosync.core.membership.wire import Leaving
-from ha.log_events import NodeFenced
+from ha.lib.log_events import NodeFenced
 
 
 class Endings:

@@ -10,7 +10,7 @@ from ha.ccm.core.last_man import WAIT_MS, WITHDRAWAL
 from ha.ccm.model.state import refusal_text
 from ha.corosync.core.membership.context import Context
 from ha.corosync.core.membership.ring import Ring
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 
 def is_withholding(context: Context, ring: Ring) -> bool:

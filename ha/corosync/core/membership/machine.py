@@ -40,7 +40,7 @@ from ha.corosync.model import api
 from ha.corosync.model.settings import layer_settings
 from ha.heartbeat.core.throttle import Throttle
 from ha.heartbeat.msg import LinkStatus, ModuleStatus, NodeStatus, NothingRuns
-from ha.machine import (
+from ha.lib.machine import (
     Client,
     Connected,
     Effect,

@@ -15,7 +15,7 @@ from ha.ccm.msg import MAX_MULTICAST_BYTES, WINDOW, Multicast, ViewId
 from ha.corosync.core.membership.context import Context
 from ha.corosync.core.membership.wire import Cast
 from ha.heartbeat.msg import Deliver
-from ha.machine import Local
+from ha.lib.machine import Local
 
 
 class Multicaster:

@@ -12,7 +12,7 @@ from ha.ccm.msg import ViewProof
 from ha.corosync.core.membership.context import Context
 from ha.corosync.core.membership.doubt import Echoes
 from ha.corosync.core.membership.views import Views
-from ha.machine import Instant, Local
+from ha.lib.machine import Instant, Local
 
 
 class ViewProver:

@@ -11,7 +11,7 @@ from ha.corosync.core.membership.context import Context
 from ha.corosync.core.membership.wire import Proposal
 from ha.corosync.model.settings import Settings
 from ha.corosync.model.standing import Standing
-from ha.log_events import Evicted, ViewAgreed, ViewInDoubt
+from ha.lib.log_events import Evicted, ViewAgreed, ViewInDoubt
 
 
 class Views:

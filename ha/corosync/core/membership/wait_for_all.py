@@ -11,7 +11,7 @@ from ha.corosync.core.membership.context import Context
 from ha.corosync.core.membership.ring import Ring
 from ha.corosync.core.membership.views import Views
 from ha.corosync.model import api, quorum
-from ha.machine import Execute
+from ha.lib.machine import Execute
 
 CANCEL = "cancel-wait-for-all"
 

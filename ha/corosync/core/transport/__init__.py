@@ -11,7 +11,7 @@ frames     the format of the messages between these workers
 from __future__ import annotations
 
 from ha.corosync.core.transport.machine import Transport
-from ha.machine import Machine
+from ha.lib.machine import Machine
 
 
 def build(*, node: str, boot_id: str) -> Machine:

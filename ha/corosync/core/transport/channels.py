@@ -21,7 +21,7 @@ from ha.corosync.core.transport.nodes import Nodes, Peer
 from ha.corosync.model.api import GroupChanged, Process, RingChanged
 from ha.corosync.model.settings import Settings
 from ha.heartbeat.core.modules import HEARTBEAT, Modules
-from ha.machine import Outbox
+from ha.lib.machine import Outbox
 
 MISSING_TIMER, RESET_TIMER = "missing", "reset"
 RESET_DELAY_MS = 200

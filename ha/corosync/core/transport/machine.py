@@ -33,7 +33,7 @@ from ha.heartbeat.core.inquiries import Inquiries
 from ha.heartbeat.core.modules import CRMD, HEARTBEAT, Modules
 from ha.heartbeat.core.throttle import Throttle
 from ha.heartbeat.model.power_off import ON_COROSYNC
-from ha.machine import (
+from ha.lib.machine import (
     Client,
     Connected,
     Effect,

@@ -20,8 +20,8 @@ from ha.corosync.model.api import Link, Process
 from ha.heartbeat.core.failure_reports import FailureReport, FailureReports
 from ha.heartbeat.core.modules import CCM, Modules
 from ha.heartbeat.msg import LinkStatus, ModuleStatus, NodeLine, NodeState, NodeStatus
-from ha.log_events import NodeDead
-from ha.machine import Instant, Local, Message, Outbox
+from ha.lib.log_events import NodeDead
+from ha.lib.machine import Instant, Local, Message, Outbox
 
 
 class Peer(Struct):

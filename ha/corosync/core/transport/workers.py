@@ -11,7 +11,7 @@ from ha.heartbeat.core.modules import CCM, CRMD, HEARTBEAT, Modules
 from ha.heartbeat.core.throttle import Throttle
 from ha.heartbeat.model.stream import is_module_name
 from ha.heartbeat.msg import Deliver, ModuleStatus, NodeStatus, NothingRuns, Transmit
-from ha.machine import Local, Message, Outbox
+from ha.lib.machine import Local, Message, Outbox
 
 
 class Workers:

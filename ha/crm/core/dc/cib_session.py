@@ -17,7 +17,7 @@ from ha.crm.core.member.dc_memory import CibSubscription
 from ha.crm.core.member.membership import Membership
 from ha.crm.core.member.role import Role
 from ha.crm.model.history_text import parse_except_histories
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 CLAIM_RETRY_MS = 1_000
 QUERY_RETRY_MS = 1_000

@@ -18,7 +18,7 @@ from ha.crm.core.dc.departures import Departures
 from ha.crm.core.dc.shared_parts import SharedParts
 from ha.crm.core.member.confirmations import Confirmations
 from ha.crm.core.member.local_state import LocalState
-from ha.machine import Instant
+from ha.lib.machine import Instant
 from ha.te.msg import RequestAction
 
 QUORUM_WAIT_MS = 3_000

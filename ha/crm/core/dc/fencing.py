@@ -23,7 +23,7 @@ from ha.crm.core.member.losses import Losses
 from ha.crm.model.priorities import weight_of
 from ha.crm.model.remote_nodes import runs_without_failure
 from ha.crm.model.two_nodes import fences_for_quorum, peer_delays_ms
-from ha.log_events import FencingFailed
+from ha.lib.log_events import FencingFailed
 from ha.stonith.msg import FenceAction, Fenced, FenceNode, RemoteTarget
 from ha.te.msg import RequestAction
 

@@ -19,7 +19,7 @@ from ha.crm.core.member.context import Context
 from ha.crm.core.member.membership import Membership
 from ha.crm.core.member.role import Role
 from ha.crm.msg import JoinAck, JoinConfirm, JoinRequest, Report, ReportSeen
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 ACK_RETRY_MS = 200
 JOIN_WAIT_MS = 1_000

@@ -12,8 +12,8 @@ from msgspec import Struct
 from ha.cib.language.history import records_pending
 from ha.crm.model.history import has_ended
 from ha.crm.msg import Leave
+from ha.lib.machine import Instant
 from ha.lrm.msg import CancelOperation, ForgetResource, OperationResult, RunOperation
-from ha.machine import Instant
 from ha.te.msg import RequestAction
 
 MAKES_ACTIVE = frozenset({"start", "promote", "migrate_to"})

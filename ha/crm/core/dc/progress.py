@@ -25,7 +25,7 @@ from ha.crm.core.dc.stalls import TICK_MS, Hold, Stalls
 from ha.crm.core.dc.triggers import Demand
 from ha.crm.core.member.local_state import LocalState
 from ha.crm.model import stalls as causes
-from ha.machine import Instant
+from ha.lib.machine import Instant
 from ha.stonith.msg import FenceNode
 
 TIMER = "progress"

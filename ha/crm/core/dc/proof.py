@@ -22,7 +22,7 @@ from ha.ccm.msg import FencingDisabled, ViewId
 from ha.crm.core.dc.shared_parts import SharedParts
 from ha.crm.core.member.confirmations import Confirmations
 from ha.crm.core.member.local_state import LocalState
-from ha.machine import Instant
+from ha.lib.machine import Instant
 from ha.stonith.msg import FenceIfOff
 
 TIMER = "peer/proof"

@@ -23,7 +23,7 @@ from ha.crm.model.recovery.verdict import (
 from ha.crm.model.self_fencing import wait_of
 from ha.crm.model.status import GRACE, NodeRecord
 from ha.crm.model.takeover import detection_skew_ms
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 
 class Recovery:

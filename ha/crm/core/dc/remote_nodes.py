@@ -28,7 +28,7 @@ from ha.crm.model.operations import simulated_failure
 from ha.crm.model.start_state import STANDBY_VALUES
 from ha.crm.model.status import NodeRecord
 from ha.crm.msg import AgentTraits
-from ha.log_events import RemoteNodeConnected, RemoteNodeLost
+from ha.lib.log_events import RemoteNodeConnected, RemoteNodeLost
 from ha.lrm.msg import OperationResult
 from ha.remote.msg import RemoteHistory, SessionBegun
 from ha.stonith.msg import BY_HAND, Fenced

@@ -18,8 +18,8 @@ from msgspec import Struct
 
 from ha.crm.model.history import counts_as_failure
 from ha.crm.msg import RestartLoop
+from ha.lib.machine import Instant
 from ha.lrm.msg import OperationResult
-from ha.machine import Instant
 
 MIN_RESTARTS = 3
 STOP_TO_START_MS = 60_000

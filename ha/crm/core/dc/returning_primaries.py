@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from ha.crm.core.dc.shared_parts import SharedParts
 from ha.crm.core.member.local_state import LocalState
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 MAX_POSTPONEMENT_MS = 10_000
 """The recovery may need that node after all, or include a slow start that has nothing to do with the promotion."""

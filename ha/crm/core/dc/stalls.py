@@ -27,7 +27,7 @@ from ha.crm.core.dc.triggers import Demand, Run
 from ha.crm.core.member.local_state import LocalState
 from ha.crm.model import stalls as causes
 from ha.crm.msg import Stall
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 TICK_MS = 1_000
 OWN_WORKERS = ("heartbeat", "ccm", "cib", "pengine", "tengine")

@@ -22,7 +22,7 @@ from ha.crm.core.member.context import Context
 from ha.crm.core.member.membership import Membership
 from ha.crm.model.status import NodeRecord, Status
 from ha.ipc.cluster_size import size_factor
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 MAX_WRITES_IN_FLIGHT = 2
 """Further results wait and are written together. Each write costs every node a few milliseconds."""

@@ -13,7 +13,7 @@ from enum import Enum, auto
 from ha.crm.core.dc.transition import Transition, TransitionPhase
 from ha.crm.core.member.context import Context
 from ha.crm.core.member.role import Role
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 STARVATION_MS = 200
 PROMPT_CHANGES = 5

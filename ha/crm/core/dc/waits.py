@@ -19,7 +19,7 @@ from ha.crm.core.dc.triggers import Demand
 from ha.crm.core.member.local_state import LocalState
 from ha.crm.model.stalls import operation_wait
 from ha.crm.msg import RunningAction
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 MAX_WAITS = 10
 MAX_RUNNING = 64

@@ -10,7 +10,7 @@ all messages to a peer is kept, so to the protocol a batch is only a slower netw
 from __future__ import annotations
 
 from ha.crm.msg import MAX_BATCH, Batch, Batchable, Order
-from ha.machine import Outbox, Remote
+from ha.lib.machine import Outbox, Remote
 
 TIMER = "batches/send"
 

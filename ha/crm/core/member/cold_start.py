@@ -14,7 +14,7 @@ from ha.crm.core.member.context import Context
 from ha.crm.core.member.losses import Losses
 from ha.crm.core.member.membership import Membership
 from ha.crm.model.status import NodeRecord
-from ha.machine import Keep
+from ha.lib.machine import Keep
 
 RECORD = "cold-start-over"
 """The name of the file that holds the node incarnation in which `initdead` has passed."""

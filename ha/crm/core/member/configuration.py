@@ -10,7 +10,7 @@ from collections import deque
 from collections.abc import Iterable
 
 from ha.crm.model.configuration import Configuration
-from ha.machine import Instant
+from ha.lib.machine import Instant
 from ha.pe.model.commitments import StopCommitment
 
 MAX_REPLACED = 100

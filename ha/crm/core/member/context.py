@@ -12,7 +12,7 @@ from ha.ccm.msg import LayerSettings
 from ha.crm.core.member.batches import Batches
 from ha.crm.model import FEATURE_SET
 from ha.crm.msg import Batchable
-from ha.machine import Instant, Local, Message, Outbox, Remote
+from ha.lib.machine import Instant, Local, Message, Outbox, Remote
 
 RETRY_SHARE = 5
 """A retry waits for a fifth of the time since the first attempt, so that an overloaded node can catch up."""

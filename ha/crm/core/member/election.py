@@ -40,7 +40,7 @@ from ha.crm.core.member.role_changes import DcLost, Deposed, Elected, Following,
 from ha.crm.core.member.voter import Voter
 from ha.crm.msg import AskLeader, FeatureSetIs, JoinOffer, JoinRefuse, JoinRelease, JoinRequest, LeaderIs
 from ha.ipc.cluster_size import is_large
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 CANDIDATE_WAIT_MS = 500
 """How long members wait for the favourite to stand. It is longer than the restart of a crashed crmd."""

@@ -9,8 +9,8 @@ from __future__ import annotations
 
 from typing import Literal, TypeAlias
 
-from ha.log_events import LogEvent
-from ha.machine import Instant, Outbox
+from ha.lib.log_events import LogEvent
+from ha.lib.machine import Instant, Outbox
 
 State: TypeAlias = Literal[
     "S_STARTING", "S_PENDING", "S_ELECTION", "S_NOT_DC", "S_INTEGRATION", "S_FINALIZE_JOIN",

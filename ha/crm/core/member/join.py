@@ -13,8 +13,8 @@ from ha.crm.core.member.role import Role
 from ha.crm.core.member.start_state import StartState
 from ha.crm.core.member.window import FIRST_WAIT_MS, MAX_WAIT_MS
 from ha.crm.msg import JoinAck, JoinConfirm
+from ha.lib.machine import Instant
 from ha.lrm.msg import GetHistory, History, WithdrawBeginnings
-from ha.machine import Instant
 from ha.pe.model.node import FEATURE_SET_ATTRIBUTE
 from ha.remote.msg import RemoteHistories
 

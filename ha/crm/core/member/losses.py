@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from ha.ccm.msg import View
 from ha.crm.model.recovery.verdict import Loss
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 
 class Losses:

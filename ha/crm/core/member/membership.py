@@ -10,7 +10,7 @@ from ha.crm.core.member.context import Context
 from ha.crm.core.member.view_proofs import ViewProofs
 from ha.crm.model.two_nodes import is_pair
 from ha.heartbeat.msg import GetNodes
-from ha.machine import Instant, Message
+from ha.lib.machine import Instant, Message
 
 ABSENT_MS = 2_000
 """An election does not wait for a crmd that has been down for this long. rmd replaces a frozen one within 1 s."""

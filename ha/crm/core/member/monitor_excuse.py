@@ -11,8 +11,8 @@ There, only a run during which a change was refused is excused.
 from __future__ import annotations
 
 from ha.crm.core.member.local_state import LocalState
+from ha.lib.machine import Instant
 from ha.lrm.msg import ExcuseTimeouts
-from ha.machine import Instant
 
 TIMER = "monitor-excuse"
 LEASE_MS = 15_000

@@ -21,8 +21,8 @@ from ha.crm.core.member.membership import Membership
 from ha.crm.msg import NodeReport
 from ha.heartbeat.msg import GetNodes, Nodes
 from ha.ipc.disks import DiskFault, ReadDiskFaults
+from ha.lib.machine import Execute
 from ha.lrm.msg import Account, GetAccount
-from ha.machine import Execute
 from ha.rmd.msg import GetWorkers, Workers
 
 ANSWER_TIMEOUT_MS = 1_500

@@ -8,7 +8,7 @@ from collections import deque
 from ha.crm.core.member.feature_sets import FeatureSets
 from ha.crm.core.member.membership import Membership
 from ha.crm.core.member.shutdown import Shutdown
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 DC_RESTARTS, DC_RESTARTS_WITHIN_MS = 5, 60_000
 """A DC whose crmd restarts this often may never get as far as a recovery."""

@@ -34,7 +34,7 @@ from ha.crm.msg import (
     TryChecks,
     WatchTimeline,
 )
-from ha.machine import Client, Local
+from ha.lib.machine import Client, Local
 
 Request: TypeAlias = (
     GetState | Cleanup | FailResource | AddNode | RemoveNode | WatchTimeline | FollowTrial | FollowDrill | TryChecks

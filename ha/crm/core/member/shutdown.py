@@ -30,8 +30,8 @@ from ha.crm.model.history import may_change_state
 from ha.crm.model.status import SHUTDOWN
 from ha.crm.msg import Leave, OrderDone, OrderSeen
 from ha.heartbeat.msg import NothingRuns
+from ha.lib.machine import Instant
 from ha.lrm.msg import GetHistory, History
-from ha.machine import Instant
 from ha.rmd.msg import LeftCluster
 
 RETRY_MS = 1_000

@@ -16,7 +16,7 @@ from ha.crm.core.member.context import Context
 from ha.crm.core.member.membership import Membership
 from ha.crm.core.member.role import Role
 from ha.crm.model.start_state import standby_update
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 TIMER = "standby-write"
 RETRY_MS = 100

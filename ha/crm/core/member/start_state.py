@@ -20,7 +20,7 @@ from ha.attrd.msg import UpdateAttribute, Updated
 from ha.crm.core.member.context import Context
 from ha.crm.core.member.standby_writes import StandbyWrites
 from ha.crm.model.start_state import ON, STANDBY, STANDBY_VALUES
-from ha.machine import Keep
+from ha.lib.machine import Keep
 
 RECORD = "start-state-applied"
 """The name of the file that holds the id of the start."""

@@ -12,7 +12,6 @@ from collections import deque
 from collections.abc import Collection, Mapping
 from enum import Enum, auto
 
-from ha import log_events
 from ha.ccm.msg import View, ViewId
 from ha.crm.core.member.context import Context
 from ha.crm.core.member.membership import Membership
@@ -20,6 +19,7 @@ from ha.crm.model.configuration import Configuration
 from ha.crm.model.history import counts_as_failure, is_held, is_promoted
 from ha.crm.model.status import NodeRecord
 from ha.crm.msg import Phase
+from ha.lib import log_events
 from ha.lrm.msg import OperationResult
 from ha.te.msg import RequestAction
 

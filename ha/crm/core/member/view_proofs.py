@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from ha.ccm.msg import GetViewProof, ViewId, ViewProof
 from ha.crm.core.member.context import Context
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 
 class ViewProofs:

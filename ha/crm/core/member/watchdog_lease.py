@@ -30,8 +30,8 @@ from ha.crm.core.member.membership import Membership
 from ha.crm.core.member.view_proofs import ViewProofs
 from ha.crm.model.history import may_change_state
 from ha.crm.model.self_fencing import least_wait_ms, proof_lifetime_ms, wait_of
+from ha.lib.machine import Instant
 from ha.lrm.msg import GetHistory, History, RunOperation
-from ha.machine import Instant
 from ha.rmd.msg import ReleaseLease, RenewLease, ResetNode, WatchdogArmed
 from ha.stonith.msg import FencesItself, GetSelfFencingOption, WithdrawalStored
 

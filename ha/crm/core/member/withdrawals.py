@@ -18,7 +18,7 @@ from ha.crm.core.member.context import Context
 from ha.crm.core.member.membership import Membership
 from ha.crm.core.member.watchdog_lease import WatchdogLease
 from ha.crm.msg import WatchdogWithdrawn, WithdrawWatchdog
-from ha.machine import Instant
+from ha.lib.machine import Instant
 
 TIMER = "withdrawals"
 REPEAT_MS = 250

@@ -26,7 +26,7 @@ from msgspec import Struct
 from ha.crm.model.configuration import Configuration
 from ha.crm.model.status import NodeRecord
 from ha.crm.model.takeover import HUNG_WORKER_MS
-from ha.machine import Instant
+from ha.lib.machine import Instant
 from ha.pe.model.commitments import StopCommitment
 
 

@@ -23,7 +23,6 @@ from typing import Annotated, Any
 
 import msgspec
 
-from ha.crypto.ciphers import Cipher, invalid_tag
 from ha.heartbeat.model.authkeys import AuthKeys, Key
 from ha.heartbeat.model.wire import netstring
 from ha.heartbeat.model.wire.fields import (
@@ -35,6 +34,7 @@ from ha.heartbeat.model.wire.fields import (
     decode_text,
     encode_text,
 )
+from ha.lib.crypto.ciphers import Cipher, invalid_tag
 
 START = b"$$$\n"
 HEADER = struct.Struct(">BBIQ16sQ")

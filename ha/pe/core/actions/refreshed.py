@@ -12,13 +12,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ha.lib.reachability import reachable
 from ha.pe.core.actions.in_flight import open_probes
 from ha.pe.core.actions.orders import order_actions
 from ha.pe.core.graph.inputs import belongs_in_graph
 from ha.pe.model.action import ORDERED
 from ha.pe.model.cluster import Action, Cluster, Resource
 from ha.pe.model.resource import with_descendants
-from ha.reachability import reachable
 
 _ENDINGS = ("_stop_0", "_demote_0", "_migrate_to_0")
 """The ends of the keys of the actions that wait, which include the notifications before a stop or demote."""

@@ -11,9 +11,9 @@ get its inputs is marked unrunnable and left out, so that it is reported as bloc
 
 from __future__ import annotations
 
+from ha.lib.reachability import reachable
 from ha.pe.model.action import IF_REQUIRED_ON_SAME_NODE, ORDERED, PSEUDO, RUNNABLE
 from ha.pe.model.cluster import Action, Relation, Resource
-from ha.reachability import reachable
 
 
 class Synapse:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from ha.cib.msg import Answer, Query, Version
-from ha.machine import Outbox
+from ha.lib.machine import Outbox
 from ha.proxy.core.calls import Session
 from ha.proxy.core.notifications import version_changed
 from ha.proxy.core.tasks import CIB, Ask, Task, Tasks

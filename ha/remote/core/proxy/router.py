@@ -11,9 +11,9 @@ from collections.abc import Callable
 from functools import partial
 
 from ha.cib.msg import StillWaiting
-from ha.escaping import printable
 from ha.ipc.log_limits import Moderation
-from ha.machine import Connected, Event, Fired, Local, Lost, Outbox, Received, Started, Wall
+from ha.lib.escaping import printable
+from ha.lib.machine import Connected, Event, Fired, Local, Lost, Outbox, Received, Started, Wall
 from ha.proxy.core import cib_server, fencer_server, tasks
 from ha.proxy.core.calls import Call, Element, Refused, Session, name_in
 from ha.proxy.core.tasks import Task

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from ha.attrd.msg import UpdateAttribute, Updated
 from ha.cib.language.values import is_true
-from ha.machine import Outbox
+from ha.lib.machine import Outbox
 from ha.proxy.core.calls import Refused
 from ha.proxy.core.reading import read_cib
 from ha.proxy.core.tasks import ATTRD, Ask, Task

@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from ha.masking.names import STEMS, is_location, is_secret_name
+from ha.lib.masking.names import STEMS, is_location, is_secret_name
 
 
 class Found(NamedTuple):

@@ -12,9 +12,9 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from ha.environment.syntax import Assignment, Parsed, parse
+from ha.lib.environment.syntax import Assignment, Parsed, parse
+from ha.lib.saved_text import ConfigError, decoded_with_raw_bytes
 from ha.root import Root
-from ha.saved_text import ConfigError, decoded_with_raw_bytes
 
 PACEMAKER_FILES = ("/etc/sysconfig/pacemaker", "/etc/default/pacemaker")
 SBD_FILES = ("/etc/default/sbd", "/etc/sysconfig/sbd")

@@ -7,9 +7,9 @@ import re
 import subprocess
 from collections.abc import Sequence
 
+from ha.lib.sbd.model import WatchedSlot
+from ha.lib.sbd.settings import PROGRAM
 from ha.root import Root
-from ha.sbd.model import WatchedSlot
-from ha.sbd.settings import PROGRAM
 
 DUMP_TIMEOUT_S = 15
 """sbd gives up on a disk after 3 s by default, and reads up to three in turn."""

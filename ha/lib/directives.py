@@ -10,10 +10,10 @@ from collections.abc import Iterator
 
 from msgspec import Struct
 
-from ha.saved_text import MAX_CONFIG_BYTES as MAX_CONFIG_BYTES
-from ha.saved_text import ConfigError as ConfigError
-from ha.saved_text import decoded as decoded
-from ha.saved_text import decoded_with_raw_bytes as decoded_with_raw_bytes
+from ha.lib.saved_text import MAX_CONFIG_BYTES as MAX_CONFIG_BYTES
+from ha.lib.saved_text import ConfigError as ConfigError
+from ha.lib.saved_text import decoded as decoded
+from ha.lib.saved_text import decoded_with_raw_bytes as decoded_with_raw_bytes
 
 TRUE_WORDS = frozenset({"true", "on", "yes", "y", "1"})
 FALSE_WORDS = frozenset({"false", "off", "no", "n", "0"})

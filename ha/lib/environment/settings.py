@@ -11,7 +11,7 @@ import os
 from collections.abc import Mapping
 from pathlib import Path
 
-from ha.environment.files import read_environment
+from ha.lib.environment.files import read_environment
 from ha.root import Root
 
 START_STATE = "PCMK_node_start_state"

@@ -26,7 +26,7 @@ from typing import Literal, Protocol, TypeAlias
 
 import msgspec
 
-from ha.log_events import LogEvent
+from ha.lib.log_events import LogEvent
 
 Instant: TypeAlias = int
 """A time in milliseconds of CLOCK_BOOTTIME. All deadlines and leases use this clock."""

@@ -3,7 +3,7 @@
 
 HA_SSH names the remote shell, and HA_SSH_USER an account that works through sudo. Each comes from the environment, or
 else from /etc/default/heartbeat, because `sudo ha ...` drops the environment. The client's commands run the calls
-with ha.client.process.remote_shell. Shell scripts use `python -m ha.ssh HOST COMMAND...`.
+with ha.client.process.remote_shell. Shell scripts use `python -m ha.lib.ssh HOST COMMAND...`.
 """
 
 from __future__ import annotations
@@ -17,8 +17,8 @@ from collections.abc import Sequence
 
 from msgspec import Struct
 
-from ha.environment.files import read_environment
-from ha.errors import Error
+from ha.lib.environment.files import read_environment
+from ha.lib.errors import Error
 from ha.root import Root
 
 SSH_VARIABLE, USER_VARIABLE = "HA_SSH", "HA_SSH_USER"

@@ -10,8 +10,8 @@ from collections.abc import Collection, Iterable, Iterator
 from functools import lru_cache
 from urllib.parse import quote, quote_plus, unquote
 
-from ha.masking import embedded
-from ha.masking.names import is_location, is_secret_name
+from ha.lib.masking import embedded
+from ha.lib.masking.names import is_location, is_secret_name
 
 MASK = "******"
 STORED = "lrm://"

@@ -11,7 +11,7 @@ import contextlib
 import os
 from pathlib import Path
 
-from ha.saved_text import HASH_COMMENT, MAX_CONFIG_BYTES, ConfigError, decoded
+from ha.lib.saved_text import HASH_COMMENT, MAX_CONFIG_BYTES, ConfigError, decoded
 
 SUFFIX = ".new"
 """The suffix of the temporary file that is written next to the target."""
@@ -94,7 +94,7 @@ def drop_oldest(newest: Path, pattern: str, kept: int) -> None:
 def read_text(
     path: str | os.PathLike[str], max_bytes: int = MAX_CONFIG_BYTES, *, comment: str | None = HASH_COMMENT
 ) -> str:
-    """Return the text of a user's file or pipe, as `ha.saved_text.decoded` reads it. Stops reading past `max_bytes`.
+    """Return the text of a user's file or pipe, as `ha.lib.saved_text.decoded` reads it. Stops past `max_bytes`.
 
     Raises OSError, and ConfigError for a file that is too long or not text.
     """

@@ -13,8 +13,8 @@ A secret is recognized in two ways.
     text      `mask`, and the secret values of a set of parameters
 """
 
-from ha.masking.names import ACCOUNT_NAME, declared_secret, is_counter, is_secret_name
-from ha.masking.text import MASK, RECIPIENT, STORED, mask, mask_output, mask_value, occurring, secrets_in
+from ha.lib.masking.names import ACCOUNT_NAME, declared_secret, is_counter, is_secret_name
+from ha.lib.masking.text import MASK, RECIPIENT, STORED, mask, mask_output, mask_value, occurring, secrets_in
 
 __all__ = [
     "ACCOUNT_NAME", "MASK", "RECIPIENT", "STORED", "declared_secret", "is_counter", "is_secret_name", "mask",

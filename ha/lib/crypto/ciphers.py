@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import Final, Protocol
 
-from ha.crypto import fips
+from ha.lib.crypto import fips
 
 APPROVED: Final = "aes-256-gcm"
 UNAPPROVED: Final = "chacha20-poly1305"
@@ -26,7 +26,7 @@ class Cipher(Protocol):
 def new(method: str, key: bytes) -> Cipher:
     """Return the cipher of this method. In FIPS mode, that must be the approved one."""
     if fips.is_enabled():
-        from ha.crypto.libcrypto import AesGcm
+        from ha.lib.crypto.libcrypto import AesGcm
 
         assert method == APPROVED, method
         return AesGcm(key)
@@ -38,7 +38,7 @@ def new(method: str, key: bytes) -> Cipher:
 def invalid_tag() -> type[Exception]:
     """Return the error that a cipher raises if it cannot authenticate the data."""
     if fips.is_enabled():
-        from ha.crypto import libcrypto
+        from ha.lib.crypto import libcrypto
 
         return libcrypto.InvalidTag
     from cryptography.exceptions import InvalidTag

@@ -31,7 +31,7 @@ def _choose() -> tuple[Callable[[bytes], Checksum], bool]:
         hashlib.blake2b(digest_size=SIZE, usedforsecurity=False)
     except (AttributeError, TypeError, ValueError):
         # Imported here, because few machines need them.
-        from ha.crypto import blake2b, libcrypto
+        from ha.lib.crypto import blake2b, libcrypto
 
         try:
             libcrypto.Blake2b(digest_size=SIZE)

@@ -18,7 +18,7 @@ from typing import Any
 
 import msgspec
 
-from ha.machine import Effect, Event, Instant
+from ha.lib.machine import Effect, Event, Instant
 
 FORMAT = 1
 """The format version. Increase it when an older reader could no longer read a recording."""
@@ -29,6 +29,9 @@ MAX_FRAME_BYTES = 96 * 1024 * 1024
 
 MAX_DEPTH = 60
 """The limit on the nesting of values. Real messages stay far below it."""
+
+MOVED_MODULES = {f"ha.{name}": f"ha.lib.{name}" for name in ("log_events", "machine", "recording", "sbd.model")}
+"""Today's names of the modules whose types are in the recordings of releases up to 0.4.0."""
 
 
 class RecordingError(ValueError):
@@ -177,7 +180,7 @@ def _type(name: str) -> type:
     module, _, path = name.partition(":")
     if not module.startswith("ha."):
         raise RecordingError(f"{name} is not a type of the package ha")
-    value: Any = importlib.import_module(module)
+    value: Any = importlib.import_module(MOVED_MODULES.get(module, module))
     for part in path.split("."):
         value = getattr(value, part)
     if not isinstance(value, type):

@@ -16,8 +16,8 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from ha.sbd.model import Daemon, Usage, WatchedSlot
-from ha.sbd.settings import DEFAULT_WATCHDOG
+from ha.lib.sbd.model import Daemon, Usage, WatchedSlot
+from ha.lib.sbd.settings import DEFAULT_WATCHDOG
 
 PROC = Path("/proc")
 _INQUISITOR = "sbd: inquisitor"

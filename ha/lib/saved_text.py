@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import re
 
-from ha.errors import Error
+from ha.lib.errors import Error
 
 MAX_CONFIG_BYTES = 1024 * 1024
 """A longer configuration file is refused."""

@@ -12,10 +12,10 @@ from collections.abc import Mapping
 
 from msgspec import Struct
 
-from ha.directives import TRUE_WORDS
-from ha.environment.files import read_file, sbd_file
+from ha.lib.directives import TRUE_WORDS
+from ha.lib.environment.files import read_file, sbd_file
+from ha.lib.saved_text import ConfigError
 from ha.root import Root
-from ha.saved_text import ConfigError
 
 PROGRAM = "/usr/sbin/sbd"
 DEFAULT_WATCHDOG = "/dev/watchdog"
