@@ -40,9 +40,11 @@ from ha.config.form import merging
 from ha.config.form.absent_nodes import skip_absent_nodes
 from ha.config.form.export import EXPORTED_SECTIONS
 from ha.config.form.merging import Merged
-from ha.config.form.reading import Form, read_form
-from ha.config.validation import Finding, validate
+from ha.config.form.reading import read_form
+from ha.config.form.tree import Form
 from ha.config.validation.earlier_releases import as_in_a_file
+from ha.config.validation.finding import Finding
+from ha.config.validation.validator import validate
 from ha.ipc.client import listens
 from ha.lib.masking import MASK
 from ha.lib.saved_text import ConfigError, decoded_with_raw_bytes

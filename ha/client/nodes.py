@@ -23,7 +23,7 @@ from ha.client.source.cluster_layer import current_view
 from ha.client.source.names import unknown_name
 from ha.client.source.pairs import Pairs
 from ha.client.source.workers import ASK_TIMEOUT_MS, ask
-from ha.config.validation import validate_node_attribute
+from ha.config.validation.validator import validate_node_attribute
 from ha.crm.msg import AddNode, Done, RemoveNode
 from ha.pe.view import is_shown
 from ha.root import Root

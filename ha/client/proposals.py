@@ -20,6 +20,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ha.cib.language.parse import parse
+from ha.cib.model.sections import configuration_of
 from ha.client import changes
 from ha.client.editing import fence_guard
 from ha.client.editing.draft import Draft
@@ -34,10 +35,10 @@ from ha.client.plan.outcome import Progress
 from ha.client.source.cib import CibSource, open_cib
 from ha.client.source.pairs import Pairs
 from ha.config.agents import Catalog, installed_catalog
-from ha.config.form.export import configuration_of
 from ha.config.name_lists import listed
-from ha.config.validation import Finding, validate
 from ha.config.validation.earlier_releases import as_in_a_command
+from ha.config.validation.finding import Finding
+from ha.config.validation.validator import validate
 from ha.lib.errors import Error
 from ha.pe import view
 from ha.pe.model.cluster import Cluster

@@ -16,6 +16,7 @@ from msgspec.structs import replace
 from ha.cib.language import checks, preflight
 from ha.cib.language.element import Element as Node
 from ha.cib.language.required_links import State, link_in_words
+from ha.cib.model.sections import configuration_of
 from ha.client import changes
 from ha.client.constraints import Constraint, configured
 from ha.client.editing import failures, fence_guard, moves, references
@@ -39,7 +40,7 @@ from ha.client.status.resources import resource_statuses
 from ha.client.trial import settings as trial_settings
 from ha.client.trial.planning import ended_locks, parts_of, primitive_ids
 from ha.config.agents import Catalog
-from ha.config.form.export import configuration_of, resource_data
+from ha.config.form.export import resource_data
 from ha.config.without_effect import ONLY_FOR_CLONES
 from ha.lib.masking import STORED
 from ha.pe import view

@@ -14,7 +14,7 @@ from ruamel.yaml import YAML, YAMLError
 
 from ha.config.form.merging import merge
 from ha.config.form.mistakes import FormError
-from ha.config.form.reading import form_of
+from ha.config.form.tree import form_of
 from tests.twins.script import ScenarioError, Step, parse_steps
 
 FOLDER = Path(__file__).parent / "scenarios"

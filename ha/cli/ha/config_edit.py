@@ -19,8 +19,8 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.plan.edits import run_editor
 from ha.client.plan.model import Plan
-from ha.config.form.export import export_text
-from ha.config.form.reading import Form
+from ha.config.form.tree import Form
+from ha.config.form.writing import export_text
 from ha.root import Root
 
 

@@ -23,7 +23,7 @@ from ha.client.plan import edits
 from ha.client.plan.model import Plan
 from ha.client.source.cib import read_cib
 from ha.client.source.durations import DurationError, parse_duration
-from ha.config.form.reading import Form
+from ha.config.form.tree import Form
 from ha.root import Root
 
 FILE = click.Path(path_type=Path)

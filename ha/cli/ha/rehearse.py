@@ -19,7 +19,7 @@ from ha.client.exit_codes import Exit
 from ha.client.plan.model import Plan
 from ha.client.rehearsal import run
 from ha.client.source.xml_input import read_stream
-from ha.config.form.reading import Form
+from ha.config.form.tree import Form
 from ha.root import Root
 
 

@@ -23,7 +23,7 @@ from ha.cli.render import json_answer, terminal
 from ha.client import configuration
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.config.form.reading import Form
+from ha.config.form.tree import Form
 from ha.heartbeat.model.ha_cf import PROFILES
 from ha.rmd.io.mode import ClusterLayer
 from ha.root import Root

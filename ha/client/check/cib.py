@@ -18,9 +18,10 @@ from ha.client.check.two_nodes import is_pair
 from ha.client.problems import Problem, error, problem, warning
 from ha.client.source.cib_choice import chosen_file
 from ha.client.source.member_reports import MemberReport, member_reports
-from ha.config import validation
 from ha.config.agents import Catalog
 from ha.config.cluster_findings import constraint_errors, fences, fences_by_watchdog, value_errors
+from ha.config.validation import validator
+from ha.config.validation.finding import Finding as ValidationFinding
 from ha.pe.core.status.failcounts import base_name
 from ha.pe.explain.order_cycles import order_cycles
 from ha.pe.model.cluster import Cluster
@@ -59,7 +60,7 @@ def _agent_errors(cluster: Cluster, catalog: Catalog) -> Iterator[Problem]:
     active = _active(cluster)
     for configuration in cluster.document.root.findall("configuration"):
         if any(each.get("id") not in active for each in configuration.iter("primitive")):
-            found = validation.validate_agents(configuration, catalog)
+            found = validator.validate_agents(configuration, catalog)
             yield from (_finding(each, is_error=True) for each in found if _is_error(each, active))
 
 
@@ -75,7 +76,7 @@ def warnings(root: Root, data: bytes, cluster: Cluster, catalog: Catalog) -> Ite
     yield from () if cluster.fencing_enabled else _without_fencing(cluster, is_pair=is_pair(root, cluster))
     active = _active(cluster)
     for configuration in cluster.document.root.findall("configuration"):
-        for each in validation.validate(configuration, catalog, offline=chosen_file() is not None, with_cycles=False):
+        for each in validator.validate(configuration, catalog, offline=chosen_file() is not None, with_cycles=False):
             if not _is_reported(each) and not _is_error(each, active):
                 yield _finding(each, is_error=False)
     yield from (*traps(cluster), *fence_traps(data))
@@ -96,7 +97,7 @@ def intolerant_members(reports: Mapping[str, MemberReport]) -> Iterator[Problem]
         yield warning("no-effect", [node, tolerance.NAME], text, f"upgrade {node}")
 
 
-def _is_reported(finding: validation.Finding) -> bool:
+def _is_reported(finding: ValidationFinding) -> bool:
     """Return True if `errors` has found this mistake by its own means."""
     if (finding.kind, finding.key) == ("no-effect", "target-role"):
         return True
@@ -132,7 +133,7 @@ def _active(cluster: Cluster) -> set[str]:
     return running | {each.get("template", "") for each in derived if each.get("id") in running}
 
 
-def _is_error(finding: validation.Finding, active: set[str]) -> bool:
+def _is_error(finding: ValidationFinding, active: set[str]) -> bool:
     """Return True if the finding prevents a start and its resource is not running.
 
     A running resource evidently has what it needs on its node, whatever the local agent declares.
@@ -140,7 +141,7 @@ def _is_error(finding: validation.Finding, active: set[str]) -> bool:
     return finding.severity == "error" and finding.kind in PREVENT_A_START and finding.element not in active
 
 
-def _finding(found: validation.Finding, *, is_error: bool) -> Problem:
+def _finding(found: ValidationFinding, *, is_error: bool) -> Problem:
     remedies = {
         "agent": "install the agent on every node that may run the resource, or correct its name: ha agent list",
         "missing-parameter": f"ha resource set {found.element} {found.key}=VALUE",

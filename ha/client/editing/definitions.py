@@ -12,7 +12,7 @@ from ha.client.exit_codes import Exit
 from ha.config.agents import Catalog
 from ha.config.form.merging import add
 from ha.config.form.mistakes import FormError
-from ha.config.form.reading import form_of
+from ha.config.form.tree import form_of
 
 Value = str | int | float | bool
 """What a program may give as a parameter, an attribute or an option."""

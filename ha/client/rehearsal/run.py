@@ -18,7 +18,7 @@ from ha.client.rehearsal.expectations import check_names, judge_line, losses_of,
 from ha.client.rehearsal.model import Case, Report
 from ha.client.rehearsal.pool import Pool
 from ha.client.rehearsal.source import Source, read_source
-from ha.config.form.reading import Form
+from ha.config.form.tree import Form
 from ha.pe.model.document import CibError
 from ha.root import Root
 

@@ -17,7 +17,7 @@ from ha.client.forecast.settings import Settings, read_settings
 from ha.client.rehearsal.fence_devices import fence_agents, fencing_of, fencing_status
 from ha.client.source.arbiter import read_arbiter
 from ha.client.source.cib import read_cib
-from ha.config.form.reading import Form
+from ha.config.form.tree import Form
 from ha.config.form.vocabulary import Expectation
 from ha.config.remote_nodes import defined_nodes
 from ha.ipc.client import listens

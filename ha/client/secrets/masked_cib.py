@@ -20,7 +20,7 @@ from lxml.etree import _Element as Element
 from ha.config.agents import Catalog
 from ha.config.form.merging import Merged, merge
 from ha.config.form.mistakes import MAX_MISTAKES, FormError, Mistake, Place
-from ha.config.form.reading import Form, Node
+from ha.config.form.tree import Form, Node
 from ha.lib.masking import MASK, RECIPIENT, STORED, is_secret_name, mask_value, occurring, secrets_in
 
 FREE_TEXTS = ("value", "description", "options", "run-command")

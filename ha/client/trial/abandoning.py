@@ -12,12 +12,12 @@ from collections.abc import Sequence
 
 from lxml import etree
 
+from ha.cib.model.sections import configuration_of
 from ha.client.editing import failures, fence_guard
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.proposals import Proposal, Proposer, commit, proposes
 from ha.client.source.workers import require_running_cluster
-from ha.config.form.export import configuration_of
 from ha.pe import view
 from ha.root import Root
 

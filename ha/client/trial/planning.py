@@ -13,6 +13,7 @@ from lxml.etree import _Element as Element
 from msgspec.structs import replace
 
 from ha.cib.language import scores
+from ha.cib.model.sections import configuration_of
 from ha.client import changes
 from ha.client.editing import fence_guard
 from ha.client.errors import ClientError
@@ -21,7 +22,6 @@ from ha.client.plan.model import Plan, configured_name
 from ha.client.proposals import enumerate_names
 from ha.client.trial import settings
 from ha.client.trial.settings import Lock, Setup
-from ha.config.form.export import configuration_of
 from ha.lib.errors import with_remedy
 from ha.pe import view
 from ha.pe.core.configuration.operations import is_fencing_class

@@ -11,6 +11,7 @@ from functools import partial
 
 from lxml.etree import _Element as Element
 
+from ha.cib.model.sections import configuration_of
 from ha.client import changes
 from ha.client.editing import failures
 from ha.client.editing.draft import Draft
@@ -26,7 +27,6 @@ from ha.client.source.workers import require_running_cluster
 from ha.client.trial import planning, settings
 from ha.client.trial.actions import VALIDATE, Action, Members
 from ha.client.trial.settings import LEASE_S, Lock, Phase, Setup
-from ha.config.form.export import configuration_of
 from ha.ipc.client import NotConnected
 from ha.pe.model.cluster import Resource
 from ha.root import Root

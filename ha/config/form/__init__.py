@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The YAML form of the configuration (docs/reference/yaml.md). No module here touches a file or a cluster.
 
-reading, writing    YAML text to a tree with line numbers; plain data to YAML text
+tree                a form as text, lists and mappings, with line numbers
+reading, writing    YAML text to that tree; plain data or a CIB to YAML text. Only these two load ruamel.yaml
 vocabulary          every key and the CIB element or attribute that it stands for
 fields              the building blocks of the vocabulary; each can read, export and describe itself
 attribute_sets, resources, meta_fields, constraints, remote_nodes, alerts

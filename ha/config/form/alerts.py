@@ -25,7 +25,7 @@ from ha.config.form.fields import (
     attributes,
     one_or_many,
 )
-from ha.config.form.reading import Node
+from ha.config.form.tree import Node
 from ha.lrm.model.alerts import NO_EVENTS, SHIPPED_NAMES, SHIPPED_PATHS
 
 _WATCHED = Kind("attribute", Id(), Attribute("name"), needs=["name"], id_words=["@name"], short="name")

@@ -21,7 +21,7 @@ from ha.config.form.drafts import Draft
 from ha.config.form.fields import POINTERS, Element
 from ha.config.form.mistakes import Mistake, Place, quoted, suggestion
 from ha.config.form.preserved import RESOURCE_TAGS
-from ha.config.form.reading import Form
+from ha.config.form.tree import Form
 from ha.config.name_lists import listed
 
 _KEYS = {

@@ -10,7 +10,7 @@ from msgspec import Struct, field
 
 from ha.cib.language.characters import unusual_character_note
 from ha.config.form.mistakes import MAX_MISTAKES, FormError, Mistake, Place, quoted, shortened, suggestion
-from ha.config.form.reading import Node
+from ha.config.form.tree import Node
 
 
 class Secret(Struct, frozen=True):

@@ -7,23 +7,16 @@ from collections.abc import Mapping
 from itertools import takewhile
 from typing import Any
 
-from lxml import etree
-
 from ha.cib.model.sections import SECTIONS as CIB_SECTIONS
+from ha.cib.model.sections import configuration_of
 from ha.config.form.fields import Data, Element, Usage, by_name, cannot_export
 from ha.config.form.preserved import RESOURCE_TAGS
 from ha.config.form.remote_nodes import export_connections, exportable_connections
 from ha.config.form.resources import export_fence_device, export_resource, export_resources, is_fence_device
 from ha.config.form.vocabulary import PARTS, SECTIONS
-from ha.config.form.writing import to_yaml
 
 EXPORTED_SECTIONS = tuple(section for section in SECTIONS if section != "expect")
 """Every export has all of these, also the empty ones."""
-
-
-def export_text(cib: Element) -> str:
-    """Return the configuration of a <cib> as YAML. Raises FormError if it is outside the CIB language."""
-    return to_yaml(with_lists(export_data(cib)))
 
 
 def with_lists(data: Data) -> Data:
@@ -73,8 +66,3 @@ def resource_data(cib: Element, resource_id: str) -> Data:
             outer = parent if parent is not None and parent.tag in ("clone", "master") else resource
             return dict([export_resource(outer, Usage.of(configuration))])
     raise KeyError(resource_id)
-
-
-def configuration_of(cib: Element) -> Element:
-    configuration = cib.find("configuration")
-    return etree.Element("configuration") if configuration is None else configuration

@@ -19,22 +19,22 @@ from ha.cib.language.values import interval_ms
 from ha.cib.model.document import attributes_of
 from ha.cib.model.pacemaker_syntax import guard
 from ha.cib.model.sections import SECTIONS as CIB_SECTIONS
+from ha.cib.model.sections import configuration_of
 from ha.config.agents import Catalog
 from ha.config.form.advice import agent_of, complete_agent, complete_operations, needs_metadata
 from ha.config.form.check_intervals import shorten_intervals
 from ha.config.form.checking import as_cib, check
 from ha.config.form.constraints import RESOURCE_ATTRIBUTES, id_words
 from ha.config.form.drafts import Draft, Item, Remarks, Secret
-from ha.config.form.export import configuration_of
 from ha.config.form.fields import POINTERS, Element
 from ha.config.form.member_order import settle_order
 from ha.config.form.mistakes import MAX_MISTAKES, FormError, Mistake, Place, quoted
 from ha.config.form.partial.resources import place_resources
 from ha.config.form.partial.sections import kept_elements
 from ha.config.form.preserved import CLONE_TAGS, RESOURCE_TAGS, is_temporary_constraint
-from ha.config.form.reading import Form, Node
 from ha.config.form.remote_nodes import is_connection_draft, take_connections
 from ha.config.form.resources import is_fence_device, read_fence_device, read_resource
+from ha.config.form.tree import Form, Node
 from ha.config.form.updating import Updater
 from ha.config.form.vocabulary import NESTED_KEYS, PARTS, SECTIONS, Expectation, read_expectation
 from ha.config.remote_nodes import defined_nodes, is_connection

@@ -9,8 +9,8 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator, Mapping
-from typing import Any, Literal, NoReturn
+from collections.abc import Iterator
+from typing import Any, NoReturn
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -19,8 +19,9 @@ from ruamel.yaml.error import MarkedYAMLError
 from ruamel.yaml.reader import ReaderError
 from ruamel.yaml.scanner import Scanner, ScannerError
 
-from ha.cib.language.characters import NOT_XML, name_of
+from ha.cib.language.characters import name_of
 from ha.config.form.mistakes import FormError, Mistake, Place, quoted
+from ha.config.form.tree import Form, Node, form_of_root, storable_text
 from ha.lib.saved_text import ConfigError, decoded
 
 MAX_FORM_BYTES = 4 * 1024 * 1024
@@ -41,34 +42,6 @@ _ENDS_A_WORD = "\0 \t\r\n\x85\u2028\u2029,[]{}"
 _JSON_START = re.compile(r'\s*\{\s*"')
 _STRING_OR_TAB = re.compile(r'"(?:[^"\\]++|\\.)*+"?|\t')
 _ESCAPE = re.compile(r"(\\ud[89ab][0-9a-f]{2}\\ud[c-f][0-9a-f]{2})|\\.", re.IGNORECASE)
-_not_xml = re.compile(NOT_XML).search
-
-
-Blank = Literal["null", "empty", "cut"]
-"""The word null; nothing after the key; or text that YAML's syntax has cut off, as in `{a: 1,2}` and `a: #1`."""
-
-
-class Node(Struct, frozen=True):
-    """A value of the file. In a mapping, `line` is that of the key."""
-
-    value: str | list[Node] | dict[str, Node] | None
-    line: int = 0
-    blank: Blank = "empty"
-    """Why `value` is None, if it is."""
-    former_order: tuple[str, ...] = ()
-    """For a mapping with `<<`: its keys in the order in which releases up to 0.2.0 read them."""
-
-
-class Form(Struct, frozen=True):
-    """A YAML file that is well-formed. Its keys are checked when it is merged."""
-
-    source: str
-    sections: dict[str, Node]
-    is_remote: bool = False
-    """True if the form came over HTTP. Masks then stand for stored secrets, and local files and variables are refused.
-    """
-    is_partial: bool = False
-    """True if each entry is added or replaces the one of its name. Otherwise each section replaces the cluster's."""
 
 
 def read_form(data: bytes, source: str) -> Form:
@@ -92,7 +65,7 @@ def read_form(data: bytes, source: str) -> Form:
         raise FormError(_syntax_mistake(error, text, source)) from error
     except (AssertionError, ValueError, OverflowError) as error:  # from ruamel.yaml, for "%YAML 1.9" or "\UFFFFFFFF"
         raise FormError(Mistake(Place(source), f"invalid YAML: {error}")) from error
-    return _form(root, source)
+    return form_of_root(root, source)
 
 
 def _json_as_yaml(found: re.Match[str]) -> str:
@@ -100,35 +73,6 @@ def _json_as_yaml(found: re.Match[str]) -> str:
     if found[0] == "\t":
         return " "
     return _ESCAPE.sub(lambda each: json.loads(f'"{each[0]}"') if each[1] else each[0], found[0])
-
-
-def form_of(data: Mapping[str, object], source: str = "") -> Form:
-    """Return the form for plain data: mappings, lists, text, integers and booleans. Raises FormError."""
-    return _form(_node_of(data, source), source)
-
-
-def _form(root: Node, source: str) -> Form:
-    if not root.value:
-        raise FormError(Mistake(Place(source, 1), "the file is empty; expected sections such as 'resources:'"))
-    if not isinstance(root.value, dict):
-        raise FormError(Mistake(Place(source, root.line), "expected sections such as 'resources:' or 'options:'"))
-    return Form(source, root.value)
-
-
-def _node_of(data: object, source: str) -> Node:
-    if isinstance(data, Mapping):
-        return Node({_checked(str(key), Place(source)): _node_of(value, source) for key, value in data.items()})
-    if isinstance(data, list | tuple):
-        return Node([_node_of(each, source) for each in data])
-    if data is None:
-        return Node(None, blank="null")
-    return Node(str(data).lower() if isinstance(data, bool) else _checked(str(data), Place(source)))
-
-
-def _checked(text: str, place: Place) -> str:
-    if found := _not_xml(text):
-        raise FormError(Mistake(place, f"invalid character {name_of(found[0])}: the CIB cannot store it"))
-    return text
 
 
 def _syntax_mistake(error: MarkedYAMLError, text: str, source: str) -> Mistake:
@@ -260,7 +204,7 @@ class _Composer:
             if event.tag == _NULL_TAG or (event.value in _NULL_WORDS and not event.style and event.tag is None):
                 return Node(None, line, "null")
             is_typed = event.value or event.style or event.tag is not None
-            return Node(_checked(str(event.value), Place(self._source, line)) if is_typed else None, line)
+            return Node(storable_text(str(event.value), Place(self._source, line)) if is_typed else None, line)
         if isinstance(event, events.MappingStartEvent):
             return self._mapping(depth + 1, line)
         items = []

@@ -10,6 +10,9 @@ from typing import Any
 
 from ruamel.yaml import YAML, events
 
+from ha.config.form.export import export_data, with_lists
+from ha.config.form.fields import Element
+
 _WIDTH = 100
 _TEXT_TAG = "tag:yaml.org,2002:str"
 _NO_FOLDING = 2**31 - 1
@@ -67,3 +70,8 @@ def _length(data: Any, levels: int) -> int:
     if isinstance(data, list):
         return sum(_length(item, 0) + 2 for item in data)
     return sum(len(key) + 4 + _length(value, levels - 1) for key, value in data.items())
+
+
+def export_text(cib: Element) -> str:
+    """Return the configuration of a <cib> as YAML. Raises FormError if it is outside the CIB language."""
+    return to_yaml(with_lists(export_data(cib)))

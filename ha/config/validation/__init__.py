@@ -2,110 +2,21 @@
 """Finds the mistakes in a configuration that the CIB's schema allows: unknown names, missing parameters, bad values.
 
 It is a function of the configuration and the agent catalog, and does no I/O itself.
+
+    validator         the entry points, which apply all rules
+    finding           the record of one mistake
+    tree              the configuration with its references and templates resolved
+    earlier_releases  the errors that are only warnings, because an earlier release accepted the input
+
+Each other module has the rules for one subject:
+
+    attributes, node_attributes              the names and values that the cluster itself reads
+    parameters, parameter_values, abilities  what an agent accepts and can do
+    checks, preflight, required_links        the meta attributes of those features
+    operations, constraints, alerts, remote_nodes
+                                             the elements of those kinds
+    names                                    references to unknown nodes and resources
+    durations, characters                    values that are valid, but probably not what was meant
+    conflicts                                an address, mount or service that has two owners
+    effects                                  settings that have no effect
 """
-
-from __future__ import annotations
-
-from collections.abc import Iterable, Iterator
-
-from msgspec.structs import replace
-
-from ha.cib.language.element import Element
-from ha.config.agents import Catalog
-from ha.config.validation.abilities import ability_findings
-from ha.config.validation.alerts import alert_findings
-from ha.config.validation.attributes import meta_findings, option_findings, value_findings
-from ha.config.validation.characters import character_findings
-from ha.config.validation.checks import check_findings
-from ha.config.validation.conflicts import conflict_findings
-from ha.config.validation.constraints import colocated_tags, cyclic_orders, unused_templates
-from ha.config.validation.durations import duration_findings
-from ha.config.validation.effects import effect_findings
-from ha.config.validation.finding import Finding, Kind
-from ha.config.validation.names import known_members, node_findings, resource_findings
-from ha.config.validation.node_attributes import configuration_with, misspelt_node_attributes
-from ha.config.validation.operations import operation_findings
-from ha.config.validation.parameter_values import parameter_value_findings
-from ha.config.validation.parameters import agent_findings
-from ha.config.validation.preflight import preflight_findings
-from ha.config.validation.remote_nodes import remote_node_findings
-from ha.config.validation.required_links import link_findings
-from ha.config.validation.tree import Tree
-
-__all__ = ["Finding", "Kind", "validate", "validate_agents", "validate_node_attribute"]
-
-DEPENDS_ON_THE_CLUSTER = frozenset({"agent", "parameter", "missing-parameter", "meta", "option", "node"})
-"""Kinds of findings that may be wrong for a file that belongs to another cluster."""
-
-
-def validate(
-    configuration: Element,
-    catalog: Catalog,
-    before: Element | None = None,
-    *,
-    nodes: Iterable[str] = (),
-    offline: bool = False,
-    with_cycles: bool = True,
-) -> list[Finding]:
-    """Return the findings for a `<configuration>` element.
-
-    A mistake that the configuration `before` has too is only a warning, and is marked `existing`. `nodes` names cluster
-    nodes that the CIB does not list yet. `offline` is for a CIB file: only unknown resources and bad values are errors.
-    The search for order cycles is slow, so a caller that has made it already can turn off `with_cycles`.
-    """
-    nodes = tuple(nodes)
-    findings = list(_findings(configuration, catalog, nodes, before, with_cycles))
-    existing: set[tuple[str, ...]] = set()
-    if findings and before is not None:
-        existing = {each.identity for each in _findings(before, catalog, nodes, None, with_cycles)}
-    weighed = []
-    for finding in findings:
-        if finding.identity in existing:
-            weighed.append(replace(finding, severity="warning", existing=True))
-        elif offline and finding.kind in DEPENDS_ON_THE_CLUSTER:
-            weighed.append(replace(finding, severity="warning"))
-        else:
-            weighed.append(finding)
-    return list(dict.fromkeys(weighed))
-
-
-def validate_agents(configuration: Element, catalog: Catalog) -> list[Finding]:
-    """Return only the findings about agents and their parameters, which takes less time."""
-    return list(dict.fromkeys(agent_findings(Tree(configuration), catalog)))
-
-
-def validate_node_attribute(node: str, name: str, value: str) -> list[Finding]:
-    """Return the findings for one node attribute, such as a transient one, which no configuration has."""
-    tree = Tree(configuration_with(node, name, value))
-    return [*value_findings(tree), *misspelt_node_attributes(tree), *character_findings(tree.configuration)]
-
-
-def _findings(
-    configuration: Element, catalog: Catalog, nodes: tuple[str, ...], before: Element | None, with_cycles: bool
-) -> Iterator[Finding]:
-    tree = Tree(configuration)
-    members = known_members(tree, nodes, before)
-    yield from option_findings(tree)
-    about_agents = list(agent_findings(tree, catalog, members))
-    yield from about_agents
-    yield from meta_findings(tree, catalog)
-    yield from value_findings(tree)
-    yield from duration_findings(tree)
-    yield from operation_findings(tree)
-    yield from check_findings(tree)
-    yield from preflight_findings(tree)
-    yield from link_findings(tree)
-    yield from resource_findings(tree)
-    yield from alert_findings(configuration)
-    yield from colocated_tags(configuration)
-    yield from unused_templates(configuration)
-    yield from cyclic_orders(configuration) if with_cycles else ()
-    yield from character_findings(configuration)
-    yield from parameter_value_findings(tree, catalog)
-    yield from conflict_findings(tree, catalog)
-    yield from ability_findings(tree, catalog)
-    yield from misspelt_node_attributes(tree)
-    yield from node_findings(tree, members)
-    yield from remote_node_findings(tree, members)
-    unknown = {(each.element, each.key) for each in about_agents if each.kind == "parameter"}
-    yield from (each for each in effect_findings(tree) if (each.element, each.key) not in unknown)

@@ -13,8 +13,8 @@ from ha.client.editing.definitions import require_unused
 from ha.client.errors import ClientError
 from ha.client.proposals import InvalidChange
 from ha.config.form.mistakes import FormError, quoted
-from ha.config.form.reading import form_of
-from ha.config.validation import Finding
+from ha.config.form.tree import form_of
+from ha.config.validation.finding import Finding
 from ha.lib.masking import MASK
 from ha.mgmtd.forms.model import Entries, FieldError, FormField, WebForm
 

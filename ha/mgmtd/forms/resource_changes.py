@@ -19,7 +19,7 @@ from ha.client.editing.operations import sets_interval
 from ha.client.editing.values import Values
 from ha.client.proposals import Proposal, Proposer
 from ha.client.secrets.masked_cib import for_plan
-from ha.config.validation import Finding
+from ha.config.validation.finding import Finding
 from ha.lib.masking import mask, secrets_in
 from ha.mgmtd.forms import resource_forms
 from ha.mgmtd.forms.entries import at_field, at_their_fields, checked, require_new_name, under

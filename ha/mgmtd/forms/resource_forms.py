@@ -6,12 +6,12 @@ from __future__ import annotations
 from lxml.etree import _Element as Element
 from msgspec.structs import replace
 
+from ha.cib.model.sections import configuration_of
 from ha.client import agents
 from ha.client.secrets.declared import declared_secrets
 from ha.client.secrets.masked_cib import masked
 from ha.client.source.names import unknown_name
 from ha.config.agents import Agent, AgentError, Metadata, installed_catalog
-from ha.config.form.export import configuration_of
 from ha.config.form.resources import FENCE_CLASS
 from ha.config.validation.tree import Tree
 from ha.mgmtd.forms import operation_fields, pair_fields

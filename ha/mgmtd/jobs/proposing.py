@@ -15,7 +15,7 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.fencing import by_hand, requests
 from ha.client.proposals import Goal, Proposal, Proposer, enumerate_names
-from ha.config.form.reading import Form
+from ha.config.form.tree import Form
 from ha.mgmtd.jobs.model import Operation
 from ha.root import Root
 

@@ -35,7 +35,7 @@ from ha.client.secrets import masked_cib
 from ha.client.secrets.declared import declared_secrets
 from ha.client.source.delayed_writes import noting_delayed_writes
 from ha.client.source.idle import Stalled
-from ha.config.form.reading import Form
+from ha.config.form.tree import Form
 from ha.lib.masking import MASK, mask, mask_output
 from ha.mgmtd.forms.model import FieldError
 from ha.mgmtd.jobs import model

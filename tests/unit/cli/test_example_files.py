@@ -8,7 +8,7 @@ from lxml import etree
 
 from ha.client.plan.differences import differences
 from ha.config.agents import installed_catalog
-from ha.config.validation import validate
+from ha.config.validation.validator import validate
 from ha.root import Root
 from tests.examples import FOLDER, configuration_of
 

@@ -27,7 +27,7 @@ from ha.client.source.log_lines import LogLine
 from ha.client.status.from_cib import status_of
 from ha.client.timeline.incidents import incidents_in
 from ha.config.agents import Catalog
-from ha.config.validation import validate
+from ha.config.validation.validator import validate
 from ha.lib import log_events as logged
 from ha.pe.simulate.edited_cib import EditedCib, Result
 from ha.pe.view import view_of

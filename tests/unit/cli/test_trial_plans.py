@@ -11,7 +11,7 @@ from ha.client.trial import settings
 from ha.client.trial.planning import allowed_nodes
 from ha.client.trial.settings import Lock, Setup
 from ha.config.agents import installed_catalog
-from ha.config.validation import validate
+from ha.config.validation.validator import validate
 from ha.pe.view import view_of
 from ha.root import Root
 from tests.unit.cli.test_verbs import file as file

@@ -7,7 +7,7 @@ import pytest
 from lxml import etree
 
 from ha.config.agents import Agent, AgentError, Catalog
-from ha.config.validation import validate
+from ha.config.validation.validator import validate
 
 WEB = """<resource-agent><parameters>
   <parameter name="port" required="1"><content type="integer"/></parameter>

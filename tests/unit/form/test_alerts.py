@@ -9,9 +9,10 @@ from ha.client.plan.differences import differences
 from ha.client.secrets.masked_cib import masked, merge_remote
 from ha.config.convert.extensions import remark_on_agents
 from ha.config.convert.model import Remarks
-from ha.config.form.export import export_data, export_text
+from ha.config.form.export import export_data
 from ha.config.form.json_schema import json_schema
 from ha.config.form.merging import merge
+from ha.config.form.writing import export_text
 from ha.config.validation.alerts import alert_findings
 from ha.crm.model.alerts import read_alerts
 from ha.lrm.model.alerts import SHIPPED_PATHS

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from ha.config.form.export import export_text
 from ha.config.form.mistakes import MAX_MISTAKES
+from ha.config.form.writing import export_text
 from tests.unit.form.samples import applied, merged, xml
 
 WEB = "resources:\n  web:\n    agent: IPaddr2\n"

@@ -6,7 +6,7 @@ import pytest
 from ha.config.agent_files import AgentFiles
 from ha.config.agent_metadata import Agent
 from ha.config.agents import Catalog, installed_catalog
-from ha.config.validation import validate, validate_node_attribute
+from ha.config.validation.validator import validate, validate_node_attribute
 from ha.root import Root
 from tests.unit.form.samples import applied
 

@@ -6,8 +6,8 @@ import pytest
 from ha.cib.model.document import Document
 from ha.client import configuration, options, resources
 from ha.client.errors import ClientError
-from ha.config import validation
 from ha.config.form.export import EXPORTED_SECTIONS
+from ha.config.validation import validator
 from ha.root import Root
 from tests.unit.pe.small_cib import cib, primitive
 
@@ -65,7 +65,7 @@ def root(short_path, monkeypatch):
     (short_path / "cib.xml").write_bytes(cib(resources=primitive("a")).replace(b"<cib ", VERSION, 1))
     monkeypatch.setenv("CIB_file", str(short_path / "cib.xml"))
     # In a CIB file, every unknown name would be only a warning.
-    monkeypatch.setattr(validation, "DEPENDS_ON_THE_CLUSTER", ())
+    monkeypatch.setattr(validator, "DEPENDS_ON_THE_CLUSTER", ())
     return Root(str(short_path))
 
 

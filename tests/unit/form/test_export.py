@@ -13,10 +13,12 @@ from ha.cib.model.schema_faults import RNG
 from ha.cib.schema import grammar, load
 from ha.cib.schema.attribute_types import attribute_types
 from ha.cli.ha.config_export import export, schema
-from ha.config.form.export import export_data, export_text, resource_data
+from ha.config.form.export import export_data, resource_data
 from ha.config.form.merging import merge
 from ha.config.form.mistakes import FormError
-from ha.config.form.reading import form_of, read_form
+from ha.config.form.reading import read_form
+from ha.config.form.tree import form_of
+from ha.config.form.writing import export_text
 from tests.unit.form.samples import EVERYTHING, applied, cib_of, xml
 from tests.unit.form.test_reading import read
 

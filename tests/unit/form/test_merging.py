@@ -5,10 +5,10 @@ import re
 
 import pytest
 
-from ha.config.form.export import export_text
 from ha.config.form.merging import add
 from ha.config.form.mistakes import FormError, Place
-from ha.config.form.reading import form_of
+from ha.config.form.tree import form_of
+from ha.config.form.writing import export_text
 from tests.documents import REPOSITORY
 from tests.unit.form.samples import EVERYTHING, applied, cib_of, merged, refusal, xml
 

@@ -3,9 +3,9 @@
 
 import pytest
 
-from ha.config.form.export import export_data, export_text
+from ha.config.form.export import export_data
 from ha.config.form.mistakes import FormError
-from ha.config.form.writing import to_yaml
+from ha.config.form.writing import export_text, to_yaml
 from tests.unit.form.samples import EVERYTHING, applied, cib_of, merged, xml
 
 PLAIN = "{agent: 'lsb:x', operations: []}"

@@ -3,7 +3,8 @@
 
 import pytest
 
-from ha.config.form.export import export_data, export_text
+from ha.config.form.export import export_data
+from ha.config.form.writing import export_text
 from tests.unit.form.samples import applied, cib_of, refusal, xml
 
 CLUSTER = """

@@ -9,8 +9,9 @@ from ruamel.yaml import YAML
 
 from ha.cli.ha.config_export import export
 from ha.config.form.absent_nodes import skip_absent_nodes
-from ha.config.form.export import export_data, export_text
+from ha.config.form.export import export_data
 from ha.config.form.json_schema import json_schema
+from ha.config.form.writing import export_text
 from tests.unit.form.samples import EVERYTHING, applied, cib_of, merged, refusal, xml
 from tests.unit.form.test_reading import read
 
