@@ -52,7 +52,7 @@ Most workers' packages have these five parts, each a file or a folder:
 
     model   typed values and their formats                             pure
     msg     its messages, which any other worker may import            pure
-    core    its decisions: `build(...)` returns a Machine (ha.lib.machine) pure
+    core    its decisions: a Machine (ha.lib.machine), from `build`    pure
     io      adapters for sockets, files and devices; no decisions
     daemon  the process: `main(root) -> int` gives the core and the adapters to ha.shell
 

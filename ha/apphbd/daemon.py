@@ -8,7 +8,7 @@ import sys
 
 from msgspec.structs import replace
 
-from ha.apphbd.core import build
+from ha.apphbd.core.machine import build
 from ha.apphbd.io import failure_file, in_force, lease_file, stop_notice, sysfs
 from ha.apphbd.io.beats import inherited_line
 from ha.apphbd.io.loop import Loop, boot_time_ms

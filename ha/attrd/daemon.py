@@ -3,10 +3,10 @@
 
 from __future__ import annotations
 
-from ha.attrd.core import build
+from ha.attrd.core.attrd import build
 from ha.attrd.io import InterfaceWatcher
 from ha.root import Root
-from ha.shell import run_worker
+from ha.shell.worker import run_worker
 
 
 def main(root: Root) -> int:

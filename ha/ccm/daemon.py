@@ -7,12 +7,13 @@ import sys
 from typing import Any
 
 from ha.apphbd.io.realtime import become_ordinary
-from ha.ccm.core import build
-from ha.ccm.io import for_tie_breaker
-from ha.heartbeat.io import load_as_member
-from ha.heartbeat.model import HaCfError
+from ha.ccm.core.building import build
+from ha.ccm.io.adapter import for_tie_breaker
+from ha.heartbeat.io.config import load_as_member
+from ha.heartbeat.model.ha_cf import HaCfError
 from ha.root import Root
-from ha.shell import PROFILE_BEATS, run_worker
+from ha.shell.beats import PROFILE_BEATS
+from ha.shell.worker import run_worker
 
 EXIT_CONFIG = 78
 """The exit code for an unusable ha.cf (EX_CONFIG of sysexits.h)."""

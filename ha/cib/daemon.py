@@ -7,13 +7,14 @@ import os
 from functools import partial
 
 from ha.cib import schema
-from ha.cib.core import build
+from ha.cib.core.machine import build
 from ha.cib.io.pacemaker_folder import PacemakerFolder
 from ha.cib.io.store import StoreAdapter
 from ha.rmd.io.mode import cluster_layer
 from ha.rmd.msg import PAIR_VARIABLE
 from ha.root import Root
-from ha.shell import BeatTimes, run_worker
+from ha.shell.beats import BeatTimes
+from ha.shell.worker import run_worker
 
 BEAT = BeatTimes()
 

@@ -7,8 +7,8 @@ from collections.abc import Callable
 
 from ha import node_config
 from ha.apphbd.io.realtime import become_ordinary
-from ha.corosync.core.membership import build as build_membership
-from ha.corosync.core.transport import build as build_transport
+from ha.corosync.core.membership.building import build as build_membership
+from ha.corosync.core.transport.machine import build as build_transport
 from ha.corosync.io import (
     active,  # noqa: F401 (node_config imports it late, and a worker must find it in rmd's image)
     admission,
@@ -21,7 +21,8 @@ from ha.heartbeat.model.ha_cf_parser import parse
 from ha.lib.machine import Machine
 from ha.lib.saved_text import ConfigError
 from ha.root import Root
-from ha.shell import PROFILE_BEATS, run_worker
+from ha.shell.beats import PROFILE_BEATS
+from ha.shell.worker import run_worker
 
 
 def transport(root: Root) -> int:

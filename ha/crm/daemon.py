@@ -8,14 +8,15 @@ import sys
 from typing import Any
 
 from ha.cib.language.values import integer
-from ha.crm.core import build
-from ha.heartbeat.model import HaCfError
+from ha.crm.core.building import build
+from ha.heartbeat.model.ha_cf import HaCfError
 from ha.lib.environment.settings import ACTION_LIMIT, setting, state_at_start
 from ha.node_config import load_as_member
 from ha.rmd.msg import PAIR_VARIABLE
 from ha.root import Root
-from ha.shell import PROFILE_BEATS, run_worker
+from ha.shell.beats import PROFILE_BEATS
 from ha.shell.disk_check import DiskCheck
+from ha.shell.worker import run_worker
 
 EXIT_CONFIG = 78
 """The exit code for an unusable ha.cf or corosync.conf (EX_CONFIG in sysexits.h)."""

@@ -3,10 +3,10 @@
 
 from __future__ import annotations
 
-from ha.gateway.core import build
+from ha.gateway.core.gatewayd import build
 from ha.gateway.io.adapter import SocketAdapter, inherited_listeners
 from ha.root import Root
-from ha.shell import run_worker
+from ha.shell.worker import run_worker
 
 
 def main(root: Root) -> int:

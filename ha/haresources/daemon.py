@@ -6,18 +6,19 @@ from __future__ import annotations
 import os
 import sys
 
-from ha.haresources.core import build
+from ha.haresources.core.machine import build
 from ha.haresources.io.config import load_haresources, settings_of
 from ha.haresources.io.fencing import StonithAdapter
 from ha.haresources.io.scripts import ScriptAdapter
 from ha.haresources.model.haresources import HaresourcesError
 from ha.heartbeat.io.config import load
-from ha.heartbeat.model import HaCfError
+from ha.heartbeat.model.ha_cf import HaCfError
 from ha.ipc.journal import Journal
 from ha.root import Root
 from ha.runner.spool import Spool
-from ha.shell import Adapter, run_worker
+from ha.shell.adapters import Adapter
 from ha.shell.loop import boot_time_ms
+from ha.shell.worker import run_worker
 
 
 def main(root: Root) -> int:

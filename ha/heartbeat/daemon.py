@@ -9,7 +9,7 @@ from collections.abc import Mapping
 
 from msgspec.structs import replace
 
-from ha.heartbeat.core import build
+from ha.heartbeat.core.building import build
 from ha.heartbeat.io import cut_keys, host_names, identity
 from ha.heartbeat.io.beat_times import beat_times
 from ha.heartbeat.io.config import load_as_member, load_authkeys, load_usable_keys, numeric_apiauth, read_key_file
@@ -19,14 +19,16 @@ from ha.heartbeat.io.realtime import Punctual
 from ha.heartbeat.io.register import Register
 from ha.heartbeat.io.reload import Reload
 from ha.heartbeat.io.udp import is_own_line
-from ha.heartbeat.model import AuthKeysError, HaCf, HaCfError
 from ha.heartbeat.model.addresses import is_host_name
+from ha.heartbeat.model.authkeys import AuthKeysError
+from ha.heartbeat.model.ha_cf import HaCf, HaCfError
 from ha.ipc.journal import Journal
 from ha.lib.crypto import ciphers
 from ha.rmd.msg import FRESH_START_VARIABLE, PAIR_VARIABLE
 from ha.root import Root
-from ha.shell import Adapter, run_worker
+from ha.shell.adapters import Adapter
 from ha.shell.loop import boot_time_ms
+from ha.shell.worker import run_worker
 
 # In rmd's image, from which this worker is forked: loading the ciphers at each restart would take longer than half of a
 # short deadtime. Their first use also builds 1.6 MB of tables each, which all forks then share.

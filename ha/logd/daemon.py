@@ -8,14 +8,15 @@ import sys
 
 from ha.ipc import restrictions
 from ha.lib.directives import ConfigError
-from ha.logd.core import build
+from ha.logd.core.logd import build
 from ha.logd.io.collector import Collector
 from ha.logd.io.outlets import File, Outlets, Syslog
 from ha.logd.io.records import Records
 from ha.logd.io.settings import JOURNAL_SOCKET, SYSLOG_SOCKET, read_settings
 from ha.logd.model import Settings, Target
 from ha.root import Root
-from ha.shell import BeatTimes, run_worker
+from ha.shell.beats import BeatTimes
+from ha.shell.worker import run_worker
 
 EXIT_CONFIG = 78  # sysexits.h: EX_CONFIG
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 
 import os
 
-from ha.lrm.core import build
+from ha.lrm.core.building import build
 from ha.lrm.io.agents import AgentAdapter
 from ha.root import Root
 from ha.runner.spool import Spool
-from ha.shell import run_worker
+from ha.shell.worker import run_worker
 
 
 def main(root: Root) -> int:

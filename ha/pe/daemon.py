@@ -8,7 +8,9 @@ from ha.pe.core.worker import build
 from ha.pe.io.decisions import DecisionAdapter
 from ha.pe.io.saved_inputs import SavedInputs, folder_of
 from ha.root import Root
-from ha.shell import Adapter, BeatTimes, run_worker
+from ha.shell.adapters import Adapter
+from ha.shell.beats import BeatTimes
+from ha.shell.worker import run_worker
 
 BEAT = BeatTimes()
 

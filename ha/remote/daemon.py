@@ -3,10 +3,10 @@
 
 from __future__ import annotations
 
-from ha.remote.core import build
-from ha.remote.io import ChannelAdapter
+from ha.remote.core.connectd import build
+from ha.remote.io.adapter import ChannelAdapter
 from ha.root import Root
-from ha.shell import run_worker
+from ha.shell.worker import run_worker
 
 
 def main(root: Root) -> int:

@@ -35,6 +35,7 @@ from ha.lib.machine import (
     Stopping,
     Wall,
 )
+from ha.root import Root
 from ha.shell.adapters import Adapter
 from ha.shell.beats import Beater, BeatTimes
 from ha.shell.effects import EffectQueue
@@ -226,3 +227,19 @@ def describe(event: Event) -> str:
         case Finished(operation, outcome):
             return f"{operation} finished with {type(outcome).__name__}"
     return type(event).__name__
+
+
+def run_worker(
+    worker: str,
+    machine: Machine,
+    *,
+    root: Root,
+    adapters: Sequence[Adapter] = (),
+    beat: BeatTimes | None = None,
+    settings: Mapping[str, Any] | None = None,
+) -> int:
+    """Run the core until SIGTERM, and return the exit status. Any unexpected exception ends the process.
+
+    `settings` are the arguments that the core was built with. A recording (HA_RECORD) stores them for the replay.
+    """
+    return Worker(Loop(worker, root), machine, adapters, beat or BeatTimes(), settings or {}).run()

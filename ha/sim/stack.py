@@ -7,23 +7,27 @@ import inspect
 from collections.abc import Callable
 from functools import lru_cache
 
-import ha.attrd.core
-import ha.ccm.core
-import ha.cib.core
-import ha.crm.core
-import ha.lrm.core
-import ha.pe.core
-import ha.remote.core
-import ha.stonith.core
-import ha.te.core
+import ha.attrd.core.attrd
+import ha.ccm.core.building
+import ha.cib.core.machine
+import ha.crm.core.building
+import ha.lrm.core.building
+import ha.pe.core.worker
+import ha.remote.core.connectd
+import ha.stonith.core.manager
+import ha.te.core.engine
 from ha.attrd.model import WatchInterfaces
 from ha.ccm.msg import MembershipEvent, Synchronized, View
-from ha.corosync.core import membership, transport
+from ha.corosync.core.membership import building as membership
+from ha.corosync.core.transport import machine as transport
 from ha.corosync.model import settings as corosync_conf
 from ha.crm.model import FEATURE_SET
-from ha.heartbeat import core as heartbeat_core
-from ha.heartbeat.model import AuthKeys, HaCf, parse, parse_authkeys
+from ha.heartbeat.core import building as heartbeat_core
 from ha.heartbeat.model.api import ApiHangUp, ApiSend
+from ha.heartbeat.model.authkeys import AuthKeys
+from ha.heartbeat.model.authkeys import parse as parse_authkeys
+from ha.heartbeat.model.ha_cf import HaCf
+from ha.heartbeat.model.ha_cf_parser import parse
 from ha.ipc.disks import ReadDiskFaults
 from ha.lib.machine import Client, Effect, Event, Instant, Local, Machine, Members, Outbox, Received
 from ha.lib.recording import Header, RecordingError
@@ -137,7 +141,7 @@ def _ccm(setup: Setup) -> Machine:
     if is_on_corosync(setup.options):
         return membership.build(node=setup.node, boot_id=setup.boot_id)
     times = settings(setup)
-    return ha.ccm.core.build(
+    return ha.ccm.core.building.build(
         node=setup.node, nodes=times.nodes, keepalive_ms=times.keepalive_ms, deadtime_ms=times.deadtime_ms,
         initdead_ms=times.initdead_ms, tie_breaker=times.tie_breaker, tie_breaker_wait_ms=times.tie_breaker_wait_ms,
         autojoin=times.autojoin != "none", weights=times.weights,
@@ -146,7 +150,7 @@ def _ccm(setup: Setup) -> Machine:
 
 def _crmd(setup: Setup) -> Machine:
     times = settings(setup)
-    return ha.crm.core.build(
+    return ha.crm.core.building.build(
         node=setup.node, nodes=times.nodes, deadtime_ms=times.deadtime_ms, initdead_ms=times.initdead_ms,
         feature_set=OLDER_FEATURE_SET if setup.options.get("older") == setup.node else FEATURE_SET,
         has_tie_breaker=times.has_tie_breaker, tie_breaker_wait_ms=times.tie_breaker_wait_ms,
@@ -203,14 +207,14 @@ def production(options: dict[str, str]) -> Stack:
     if options.get("layers") == "ground":
         return Stack((*layer, WorkerKind("attrd", lambda setup: Listener())), register.SERVICES)
     above = (
-        WorkerKind("cib", lambda setup: ha.cib.core.build(node=setup.node)),
-        WorkerKind("stonithd", lambda setup: ha.stonith.core.build(node=setup.node)),
-        WorkerKind("lrmd", lambda setup: ha.lrm.core.build(node=setup.node)),
-        WorkerKind("attrd", lambda setup: ha.attrd.core.build(node=setup.node, boot_id=setup.boot_id)),
+        WorkerKind("cib", lambda setup: ha.cib.core.machine.build(node=setup.node)),
+        WorkerKind("stonithd", lambda setup: ha.stonith.core.manager.build(node=setup.node)),
+        WorkerKind("lrmd", lambda setup: ha.lrm.core.building.build(node=setup.node)),
+        WorkerKind("attrd", lambda setup: ha.attrd.core.attrd.build(node=setup.node, boot_id=setup.boot_id)),
         WorkerKind("crmd", _crmd),
-        WorkerKind("pengine", lambda setup: ha.pe.core.build(), on_demand=True),
-        WorkerKind("tengine", lambda setup: ha.te.core.build(), on_demand=True),
-        WorkerKind("connectd", lambda setup: ha.remote.core.build(node=setup.node), on_demand=True),
+        WorkerKind("pengine", lambda setup: ha.pe.core.worker.build(), on_demand=True),
+        WorkerKind("tengine", lambda setup: ha.te.core.engine.build(), on_demand=True),
+        WorkerKind("connectd", lambda setup: ha.remote.core.connectd.build(node=setup.node), on_demand=True),
     )
     host: dict[type, Service] = {ReadDiskFaults: _read_disk_faults, WatchInterfaces: _watch_interfaces}
     adapters = (CLASSIC_API, host, *(adapter.SERVICES for adapter in (cib, lrm, stonith, pe, register, channels)))
@@ -290,15 +294,15 @@ def _replicated(plan: Plan, stop: str) -> list[str]:
 
 BUILDERS: dict[str, Callable[..., Machine]] = {
     "heartbeat": heartbeat_core.build,
-    "ccm": ha.ccm.core.build,
-    "cib": ha.cib.core.build,
-    "stonithd": ha.stonith.core.build,
-    "lrmd": ha.lrm.core.build,
-    "attrd": ha.attrd.core.build,
-    "crmd": ha.crm.core.build,
-    "pengine": ha.pe.core.build,
-    "tengine": ha.te.core.build,
-    "connectd": ha.remote.core.build,
+    "ccm": ha.ccm.core.building.build,
+    "cib": ha.cib.core.machine.build,
+    "stonithd": ha.stonith.core.manager.build,
+    "lrmd": ha.lrm.core.building.build,
+    "attrd": ha.attrd.core.attrd.build,
+    "crmd": ha.crm.core.building.build,
+    "pengine": ha.pe.core.worker.build,
+    "tengine": ha.te.core.engine.build,
+    "connectd": ha.remote.core.connectd.build,
 }
 
 COROSYNC_BUILDERS: dict[str, Callable[..., Machine]] = {"heartbeat": transport.build, "ccm": membership.build}

@@ -5,9 +5,9 @@ from __future__ import annotations
 
 from ha.root import Root
 from ha.runner.spool import Spool
-from ha.shell import run_worker
 from ha.shell.adapters import Adapter
-from ha.stonith.core import build
+from ha.shell.worker import run_worker
+from ha.stonith.core.manager import build
 from ha.stonith.io.agents import FenceAdapter
 from ha.stonith.io.sbd import SbdAdapter
 

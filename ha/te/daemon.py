@@ -4,8 +4,9 @@
 from __future__ import annotations
 
 from ha.root import Root
-from ha.shell import BeatTimes, run_worker
-from ha.te.core import build
+from ha.shell.beats import BeatTimes
+from ha.shell.worker import run_worker
+from ha.te.core.engine import build
 
 BEAT = BeatTimes()
 

@@ -22,7 +22,7 @@ from ha.toolsd import producer_process
 from ha.toolsd.model import Demote, Exit, Failed, Kill, Result, Run, Sample, TakeSample, Upgraded
 
 if TYPE_CHECKING:
-    from ha.shell import Loop
+    from ha.shell.loop import Loop
 
 LOWEST_PRIORITY = 19
 

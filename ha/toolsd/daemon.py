@@ -9,7 +9,8 @@ from ha.cib import schema
 from ha.cli import entry
 from ha.rmd.io import image
 from ha.root import Root
-from ha.shell import BeatTimes, run_worker
+from ha.shell.beats import BeatTimes
+from ha.shell.worker import run_worker
 from ha.toolsd.background import BackgroundWork
 from ha.toolsd.calls import SERVED
 from ha.toolsd.core import Schedule

@@ -21,7 +21,7 @@ from ha.toolsd import call_process, caller
 from ha.toolsd.request import NUMBER_BYTES, OPENING
 
 if TYPE_CHECKING:
-    from ha.shell import Loop
+    from ha.shell.loop import Loop
 
 MAX_CALLS = 64
 """Calls served at once. A further caller runs its tool itself."""

@@ -27,11 +27,15 @@ from ha.client.source.report_archive import ArchiveError, read_archive
 from ha.config.convert import corosync
 from ha.config.convert.model import ConversionError
 from ha.crm.core.member.agent_metadata import read_metadata
-from ha.gateway.core import build as build_gateway
+from ha.gateway.core.gatewayd import build as build_gateway
 from ha.gateway.model.connections import Caller, Chunk
 from ha.haresources.model.haresources import HaresourcesError
 from ha.haresources.model.haresources import parse as parse_haresources
-from ha.heartbeat.model import AuthKeysError, HaCfError, hostcache, parse, parse_authkeys
+from ha.heartbeat.model import hostcache
+from ha.heartbeat.model.authkeys import AuthKeysError
+from ha.heartbeat.model.authkeys import parse as parse_authkeys
+from ha.heartbeat.model.ha_cf import HaCfError
+from ha.heartbeat.model.ha_cf_parser import parse
 from ha.heartbeat.model.stream import from_fields
 from ha.heartbeat.model.wire import WireError, decode_unsigned, pack, unpack
 from ha.heartbeat.model.wire.line import MAX_LINE_PACKET_BYTES, Splitter

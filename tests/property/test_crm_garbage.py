@@ -10,7 +10,8 @@ from hypothesis import strategies as st
 from ha.ccm.msg import Member, MembershipEvent, View, ViewId
 from ha.cib.msg import Answer, Leading, Query, Version
 from ha.crm import msg
-from ha.crm.core import Controller, build
+from ha.crm.core.building import build
+from ha.crm.core.controller import Controller
 from ha.ipc import codec
 from ha.lib.machine import Client, Connected, Local, Message, Received, Remote, Reply, Send, Started, Wall
 from ha.lrm.msg import CancelOperation, ForgetResource, OperationResult, Resource, RunOperation

@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from msgspec.msgpack import encode
 
-from ha.heartbeat.model import parse_authkeys
+from ha.heartbeat.model.authkeys import parse as parse_authkeys
 from ha.heartbeat.model.stream import Ack, Chunk, Hello, from_fields, to_fields
 from ha.heartbeat.model.wire import Fields, WireError, decode_unsigned, pack, unpack
 from ha.lib.machine import Packet, Received, Wire

@@ -8,7 +8,7 @@ from functools import partial
 import pytest
 from lxml import etree
 
-import ha.crm.core
+import ha.crm.core.building
 from ha.crm.core.member.start_state import StartState
 from ha.sim.cluster import Cluster
 from ha.sim.configuration import to_xml
@@ -41,7 +41,7 @@ class Site(Cluster):
     def __init__(self, monkeypatch, layer="heartbeat", properties="stonith-enabled=true"):
         super().__init__(make_world(NODES, {"ground": layer}, seed=1))
         self.start_state = ""
-        monkeypatch.setattr(ha.crm.core, "build", partial(self._build, ha.crm.core.build))
+        monkeypatch.setattr(ha.crm.core.building, "build", partial(self._build, ha.crm.core.building.build))
         self.start(NODES)
         self.settle()
         self.configure("n1", to_xml([f"property {properties}", *RESOURCES]))

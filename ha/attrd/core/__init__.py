@@ -21,16 +21,3 @@ and the greater stamp wins.
 A new incarnation of a node, after a boot or a clean shutdown, starts without attributes. A restart of attrd alone loses
 none. A remote node is never a member, and its attributes last until the DC clears them.
 """
-
-from __future__ import annotations
-
-from ha.attrd.core.attrd import Attrd
-from ha.lib.machine import Machine
-
-
-def build(*, node: str, boot_id: str = "") -> Machine:
-    """Return the state machine for the attrd of `node`. `boot_id` must change with each boot."""
-    return Attrd(node=node, boot_id=boot_id)
-
-
-__all__ = ["build"]

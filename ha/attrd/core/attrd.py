@@ -46,6 +46,7 @@ from ha.lib.machine import (
     Instant,
     Local,
     Lost,
+    Machine,
     Received,
     Remote,
     Started,
@@ -286,3 +287,8 @@ class Attrd:
         elif self._is_resend_armed and not is_waiting:
             self._context.disarm("repeat")
         self._is_resend_armed = is_waiting
+
+
+def build(*, node: str, boot_id: str = "") -> Machine:
+    """Return the state machine for the attrd of `node`. `boot_id` must change with each boot."""
+    return Attrd(node=node, boot_id=boot_id)

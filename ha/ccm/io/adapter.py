@@ -12,13 +12,16 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
+from ha.ccm.io.choice import register_of
 from ha.ccm.io.prover import Prover
 from ha.ccm.io.register import Register, attempt
 from ha.ccm.model.register import Failed, ReadRegister, WriteRegister
 from ha.ccm.msg import TieBreakerTested
 from ha.heartbeat.model.tie_breaker import TieBreakerConfig
 from ha.lib.machine import Finished, Level, Local, Received
-from ha.shell import Loop
+from ha.root import Root
+from ha.shell.adapters import Adapter
+from ha.shell.loop import Loop
 
 
 def _raise(error: BaseException) -> None:
@@ -67,3 +70,9 @@ class RegisterAdapter:
                 self._loop.call_threadsafe(partial(_raise, error))
 
         threading.Thread(target=run, name="tie-breaker", daemon=True).start()
+
+
+def for_tie_breaker(root: Root, config: TieBreakerConfig) -> list[Adapter]:
+    """Return the adapter that executes ReadRegister and WriteRegister, or an empty list for a ping node."""
+    register = register_of(config)
+    return [] if register is None else [RegisterAdapter(register, config, root.tie_breaker_proof)]

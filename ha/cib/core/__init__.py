@@ -25,9 +25,3 @@ storage     how many disks must store a change
 
 The `replica` with its versions, and its `loading` from disk, are in ha.cib.model, because a backup needs them too.
 """
-
-from __future__ import annotations
-
-from ha.cib.core.machine import Cib, build
-
-__all__ = ["Cib", "build"]

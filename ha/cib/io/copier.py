@@ -8,7 +8,7 @@ from collections import deque
 from ha.cib.io.pacemaker_folder import PacemakerFolder
 from ha.cib.model.document import Snapshot
 from ha.cib.model.store import PublishCib
-from ha.shell import Loop
+from ha.shell.loop import Loop
 from ha.shell.threads import Threads
 
 RETRY_MS = 5_000

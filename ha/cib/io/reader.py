@@ -30,7 +30,7 @@ from ha.cib.msg import CibCopy, CibGone, ReadCib
 from ha.root import Root
 
 if TYPE_CHECKING:
-    from ha.shell import Loop
+    from ha.shell.loop import Loop
 
 ATTEMPTS = 50
 """How often reading the newest generation is tried. An attempt fails if the generation is replaced meanwhile."""

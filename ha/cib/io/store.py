@@ -17,7 +17,7 @@ from ha.cib.model.document import Document
 from ha.cib.model.store import AppendRecords, CheckpointCib, FindUser, KeepDropped, LoadCib, LoadedCib, PublishCib
 from ha.cib.msg import Version
 from ha.root import Root
-from ha.shell import Loop
+from ha.shell.loop import Loop
 from ha.shell.threads import Threads
 
 LAST_WRITE_S = 0.3

@@ -49,8 +49,8 @@ from ha.client.process.remote_shell import run_on
 from ha.corosync.io import conf as corosync_conf
 from ha.corosync.model.conf import CorosyncConfError
 from ha.heartbeat.io import config, host_names
-from ha.heartbeat.model import parse_authkeys
 from ha.heartbeat.model.authkeys import AuthKeysError, render
+from ha.heartbeat.model.authkeys import parse as parse_authkeys
 from ha.heartbeat.model.ha_cf import HaCf, HaCfError
 from ha.heartbeat.model.ha_cf_parser import parse
 from ha.lib.saved_text import ConfigError, decoded

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 import msgspec
 
 from ha.ccm import proof_file
-from ha.ccm.io import register_of
+from ha.ccm.io.choice import register_of
 from ha.ccm.io.race import Race
 from ha.ccm.io.register import TRIAL_TIMEOUT_MS, Register
 from ha.ccm.model.proof import Proof, updated

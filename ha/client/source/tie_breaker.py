@@ -7,7 +7,7 @@ import os
 from collections.abc import Iterator
 
 from ha.ccm import proof_file
-from ha.ccm.io import register_of
+from ha.ccm.io.choice import register_of
 from ha.ccm.model.proof import Proof, problem
 from ha.client.problems import Problem, error
 from ha.client.source.cib_choice import chosen_file

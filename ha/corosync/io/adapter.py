@@ -30,7 +30,7 @@ from ha.corosync.model.api import (
     Unavailable,
 )
 from ha.corosync.model.settings import Settings
-from ha.shell import Loop
+from ha.shell.loop import Loop
 from ha.shell.threads import Threads
 
 CLOSE_TIMEOUT_S = 0.3

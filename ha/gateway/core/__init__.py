@@ -14,13 +14,3 @@ sbd         recognizes sbd, which gets none of the above, and reports the node a
 Trust. The kernel names the user of each client. Users are admitted by the rule of the node's own sockets, and the cib
 applies their ACLs. As on stonithd's own socket, every admitted user may ask for a fencing.
 """
-
-from __future__ import annotations
-
-from ha.gateway.core.gatewayd import Gatewayd
-from ha.lib.machine import Machine
-
-
-def build(*, node: str) -> Machine:
-    """Return the core of gatewayd on the node `node`."""
-    return Gatewayd(node)

@@ -25,6 +25,7 @@ from ha.lib.machine import (
     Instant,
     Local,
     Lost,
+    Machine,
     Outbox,
     Received,
     Started,
@@ -202,3 +203,8 @@ class Gatewayd:
             self._outbox.log("warning", summary)
         if self._log_limit.admits(self._outbox.now):
             self._outbox.log("warning", printable(text))
+
+
+def build(*, node: str) -> Machine:
+    """Return the core of gatewayd on the node `node`."""
+    return Gatewayd(node)

@@ -31,7 +31,7 @@ from ha.gateway.model.connections import (
 )
 from ha.gateway.model.messages import Outgoing, ProtocolError, chunks_of, needs_compression
 from ha.rmd.io.gateway import LISTENERS_VARIABLE, SERVERS
-from ha.shell import Loop
+from ha.shell.loop import Loop
 from ha.shell.threads import Threads
 
 

@@ -23,7 +23,7 @@ from ha.gateway.io.handshakes import response
 from ha.gateway.io.ring import RESERVE_BYTES, Ring
 from ha.gateway.model.connections import Chunk, Done, Ended
 from ha.gateway.model.messages import HEADER_BYTES, ProtocolError
-from ha.shell import Loop
+from ha.shell.loop import Loop
 
 SHARED_MEMORY = "/dev/shm"
 MAX_RETRY_MS = 100

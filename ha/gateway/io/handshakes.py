@@ -21,7 +21,7 @@ from ha.ipc import credentials
 from ha.ipc.admission import program_refusal
 from ha.ipc.limits import HELLO_TIMEOUT_MS
 from ha.ipc.listener import MAX_ACCEPTS_PER_TURN
-from ha.shell import Loop
+from ha.shell.loop import Loop
 from ha.shell.threads import Threads
 
 MAX_HANDSHAKES = 128

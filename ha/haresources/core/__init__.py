@@ -9,16 +9,3 @@ work          runs the groups' scripts, one at a time
 record        the state that survives a restart of the worker
 announce      sends messages in Heartbeat's format
 """
-
-from __future__ import annotations
-
-from ha.haresources.core.machine import HaresourcesMachine
-from ha.haresources.core.settings import Settings
-from ha.lib.machine import Machine
-
-
-def build(*, settings: Settings) -> Machine:
-    return HaresourcesMachine(settings)
-
-
-__all__ = ["Settings", "build"]

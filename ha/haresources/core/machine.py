@@ -27,6 +27,7 @@ from ha.lib.machine import (
     Instant,
     Local,
     Lost,
+    Machine,
     Message,
     Outbox,
     Received,
@@ -294,3 +295,7 @@ class HaresourcesMachine:
         Finished: _on_finished,
         Stopping: _on_stopping,
     }
+
+
+def build(*, settings: Settings) -> Machine:
+    return HaresourcesMachine(settings)

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 
 from ha.haresources.model.execution import FenceEnd, FencePeer
 from ha.runner.places import NO_INNER_TIMEOUTS, agent_environment
-from ha.shell import Loop
+from ha.shell.loop import Loop
 
 PROGRAM = "stonith"
 TIMEOUT_S = 60

@@ -17,7 +17,7 @@ from ha.runner.model import End, Job
 from ha.runner.places import AgentPlaces, agent_environment, find
 from ha.runner.runners import Runners
 from ha.runner.spool import Spool, SpoolError
-from ha.shell import Loop
+from ha.shell.loop import Loop
 
 SCRIPT_TIMEOUT_MS = 60 * 60_000  # as long as the other node waits; Heartbeat 3.0.6 has no limit of its own
 STATUS_TIMEOUT_MS = 60_000

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """heartbeat's decisions: which nodes are alive, and reliable, ordered delivery of messages between them.
 
+    building         `build`, which makes the Machine from its settings
     heartbeat        the Machine: builds the parts below and dispatches events
     context          the shared state and the outbox
     run_records      the generation, the UUID and how the last run ended
@@ -44,25 +45,3 @@ Notifications and compatibility with Heartbeat 3.0.6:
 Terms. A *generation* is a number that grows with each start of a node's heartbeat. An *association* is the reliable
 connection to one peer. A *module* is a worker or a named API client. A *medium* is a network path from ha.cf.
 """
-
-from __future__ import annotations
-
-from ha.heartbeat.core.heartbeat import Heartbeat
-from ha.heartbeat.model import AuthKeys, HaCf
-from ha.lib.machine import Machine
-
-
-def build(
-    *, node: str, ha_cf: HaCf, keys: AuthKeys, boot_id: str, pair_id: str = "", watch_keys: bool = False
-) -> Machine:
-    """Create the heartbeat machine of `node`.
-
-    `boot_id` changes only when the machine boots. `pair_id` changes when rmd is started, but not when rmd and apphbd
-    replace each other. While it is unchanged, this node was never absent for longer than a worker's restart.
-
-    With `watch_keys`, the machine asks the shell to report changes of authkeys and ha.cf.
-    """
-    return Heartbeat(node, ha_cf, keys, boot_id, pair_id, watch_keys)
-
-
-__all__ = ["build"]

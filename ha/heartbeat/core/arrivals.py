@@ -18,7 +18,7 @@ from __future__ import annotations
 
 from collections import deque
 
-from ha.heartbeat.model import Times
+from ha.heartbeat.model.ha_cf import Times
 
 BLOCK = 100
 MAX_BLOCKS = 100  # 10,000 silences: half an hour at a keepalive of 200 ms

@@ -9,7 +9,8 @@ from ha.heartbeat.core.modules import Modules
 from ha.heartbeat.core.sequence import History
 from ha.heartbeat.core.throttle import Throttle
 from ha.heartbeat.core.transmitter import Transmitter
-from ha.heartbeat.model import AuthKeys, HaCf
+from ha.heartbeat.model.authkeys import AuthKeys
+from ha.heartbeat.model.ha_cf import HaCf
 from ha.heartbeat.model.wire import Value
 from ha.heartbeat.msg import NodeState
 from ha.lib.machine import Instant, Level, Outbox

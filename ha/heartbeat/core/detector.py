@@ -19,7 +19,7 @@ from collections import deque
 
 from msgspec import Struct, field
 
-from ha.heartbeat.model import Times
+from ha.heartbeat.model.ha_cf import Times
 from ha.heartbeat.msg import LongSilence
 from ha.lib.machine import Instant
 

@@ -33,9 +33,8 @@ from ha.heartbeat.core.reload import merge
 from ha.heartbeat.core.run_records import RunRecords
 from ha.heartbeat.core.sender import Sender
 from ha.heartbeat.core.workers import MANAGERS, Workers
-from ha.heartbeat.model import AuthKeys, HaCf
-from ha.heartbeat.model.authkeys import WatchKeys
-from ha.heartbeat.model.ha_cf import PING, WatchHaCf
+from ha.heartbeat.model.authkeys import AuthKeys, WatchKeys
+from ha.heartbeat.model.ha_cf import PING, HaCf, WatchHaCf
 from ha.heartbeat.model.ticks import next_tick
 from ha.heartbeat.msg import (
     LEAST_LINK_GRACE_MS,
@@ -82,7 +81,7 @@ HA_CF_OPERATION = "ha.cf"
 
 
 class Heartbeat:
-    """The failure detector and message transport of one node. `ha.heartbeat.core.build` explains the arguments."""
+    """The failure detector and message transport of one node. `building.build` explains the arguments."""
 
     def __init__(self, node: str, ha_cf: HaCf, keys: AuthKeys, boot_id: str, pair_id: str, watch_keys: bool) -> None:
         assert node == node.lower()

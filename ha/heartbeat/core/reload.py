@@ -7,7 +7,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from ha.heartbeat.model import HaCf
+from ha.heartbeat.model.ha_cf import HaCf
 
 APPLIED = (
     "times", "profile", "deadping_ms", "framing", "max_rexmit_delay_ms", "log_badpack", "apiauth", "compression",

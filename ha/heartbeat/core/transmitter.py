@@ -13,8 +13,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from ha.heartbeat.core.nodes import Node
-from ha.heartbeat.model import AuthKeys, HaCf
-from ha.heartbeat.model.ha_cf import MAX_NODES, PING
+from ha.heartbeat.model.authkeys import AuthKeys
+from ha.heartbeat.model.ha_cf import MAX_NODES, PING, HaCf
 from ha.heartbeat.model.medium import UNICAST, is_socket_name
 from ha.heartbeat.model.wire import Compression, Fields, Nonces, Value, WireError, compress, pack
 from ha.heartbeat.model.wire.sealed import SALT_BYTES

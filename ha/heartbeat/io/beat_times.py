@@ -3,8 +3,8 @@
 
 from __future__ import annotations
 
-from ha.heartbeat.model import Times
-from ha.shell import BeatTimes
+from ha.heartbeat.model.ha_cf import Times
+from ha.shell.beats import BeatTimes
 
 MIN_HANG_DEADLINE_MS = 50
 TIMER_SLACK_MS = 5

@@ -7,7 +7,7 @@ from ha.heartbeat.io.config import load_usable_keys
 from ha.heartbeat.model.authkeys import AuthKeysError, WatchKeys
 from ha.heartbeat.model.ticks import next_tick
 from ha.root import Root
-from ha.shell import Loop
+from ha.shell.loop import Loop
 
 POLL_INTERVAL_MS = 2_000
 

@@ -16,7 +16,7 @@ from ha.heartbeat.io.udp import MEDIA, Datagrams, OpenMedium, Ucast
 from ha.heartbeat.model.medium import Medium, MediumKind
 from ha.heartbeat.msg import PortClosed
 from ha.lib.machine import Instant, Packet, Received, Wire
-from ha.shell import Loop
+from ha.shell.loop import Loop
 
 RETRY_MS = 2_000
 MAX_PACKETS_PER_WAKE = 64  # then others have their turn; the socket stays readable

@@ -7,7 +7,7 @@ import gc
 import os
 
 from ha.apphbd.io.realtime import lock_memory, stop_collecting, take_priority
-from ha.shell import Loop
+from ha.shell.loop import Loop
 
 LOCK_AFTER_MS = 100
 """Memory is locked only after this delay, so that a restarted worker sends its first packets without waiting."""

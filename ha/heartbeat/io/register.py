@@ -21,7 +21,7 @@ from ha.ipc import credentials
 from ha.ipc.listener import Listener
 from ha.lib.machine import Client, Lost, Received
 from ha.root import Root
-from ha.shell import Loop
+from ha.shell.loop import Loop
 
 REGISTER = "/run/heartbeat/register"  # as in Heartbeat 3.0.6
 PROGRAM = "register"

@@ -7,9 +7,8 @@ import signal
 from collections.abc import Callable
 from typing import Any
 
-from ha.heartbeat.model import HaCf, HaCfError
-from ha.heartbeat.model.ha_cf import WatchHaCf
-from ha.shell import Loop
+from ha.heartbeat.model.ha_cf import HaCf, HaCfError, WatchHaCf
+from ha.shell.loop import Loop
 
 
 class Reload:

@@ -30,6 +30,7 @@ from ha.lib.machine import (
     Level,
     Local,
     Lost,
+    Machine,
     Outbox,
     Received,
     Remote,
@@ -281,3 +282,7 @@ class Logd:
 
 def _is_shared(record: Record) -> bool:
     return record.event is not None and record.event.get("name") in SHARED_EVENTS
+
+
+def build(*, node: str, pid: int, settings: Settings) -> Machine:
+    return Logd(node=node, pid=pid, settings=settings)

@@ -11,7 +11,7 @@ from msgspec import Struct
 
 from ha.lib import system_calls
 from ha.logd.model import Collect, Collected
-from ha.shell import Loop
+from ha.shell.loop import Loop
 
 TIMEOUT_MS = 120_000
 NICENESS = 5

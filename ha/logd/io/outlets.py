@@ -19,7 +19,7 @@ from ha.ipc.disks import HANGS, WRITE_TIMEOUT_MS, failure_note, recovery_note
 from ha.ipc.log_limits import Trouble
 from ha.lib.machine import Instant, Note
 from ha.logd.model import ReopenFiles, Target, Write, Written
-from ha.shell import Loop
+from ha.shell.loop import Loop
 
 LAST_LINES_S = 1.0
 """How long a stopping logd waits for writes in flight."""

@@ -13,7 +13,7 @@ from ha.ipc.limits import MAX_DATAGRAM_BYTES
 from ha.ipc.listener import MODE, admit
 from ha.lib.machine import Local, Received
 from ha.logd.msg import RECORDS_SOCKET, Record, Reopen
-from ha.shell import Loop
+from ha.shell.loop import Loop
 
 MAX_DATAGRAMS_PER_TURN = 256
 """The limit on reads in one turn of the loop, so that a flood of lines cannot delay logd's heartbeat."""

@@ -5,6 +5,7 @@
                               ▲                                      │
                               └──── timer (recurring operations) ────┘
 
+    building         `build`, which makes the Machine from its settings
     manager          the Machine: dispatches events
     requests         accepts, merges or rejects the crmd's requests
     resources        each resource's queue (`ha.lrm.model.queue`), and the records that survive a restart
@@ -34,23 +35,3 @@ Rules
 * A request is identified by its user_data. A repeated request gets the same result and is not run twice.
 * The newest membership view is saved before its first request runs (single DC).
 """
-
-from __future__ import annotations
-
-from ha.lib.machine import Machine
-from ha.lrm.core.manager import ResourceManager
-
-MIN_PARALLEL = 4
-
-
-def build(*, node: str, processors: int = 1) -> Machine:
-    """Return the lrmd core for `node`.
-
-    The limit on parallel operations is 4, or half the number of processors if that is more. It applies to monitors and
-    other operations separately, and stops have a much higher one (`ha.lrm.core.slots`). Source: cluster-glue's
-    max-children.
-    """
-    return ResourceManager(node=node, max_parallel=max(MIN_PARALLEL, processors // 2))
-
-
-__all__ = ["build"]

@@ -13,7 +13,7 @@ from collections.abc import Callable
 from ha.lrm.model.metadata import secret_parameters
 from ha.runner.model import Job
 from ha.runner.output import PARAMETER_PREFIX, secrets_of
-from ha.shell import Loop
+from ha.shell.loop import Loop
 
 METADATA_WAIT_MS = 2_000
 """After this wait, all parameters count as secret. It is well below the time after which a job is overdue."""

@@ -64,7 +64,7 @@ from ha.runner.output import spooled_job
 from ha.runner.places import AgentPlaces, agent_environment, find, list_agents, list_providers
 from ha.runner.runners import Runners
 from ha.runner.spool import Spool, SpoolError
-from ha.shell import Loop
+from ha.shell.loop import Loop
 
 STANDARDS = ("heartbeat", "lsb", "ocf", "service", "stonith")
 """The agent classes that are always available. "systemd" is added if systemd answers."""

@@ -12,7 +12,7 @@ from ha.lib import system_calls
 from ha.lrm.io.units import UnitAdapter
 from ha.lrm.model.execution import FindProcess, ProcessEnded, ProcessFound, ProcessUnknown, WatchProcess
 from ha.runner.process import has_ended, start_ticks
-from ha.shell import Loop
+from ha.shell.loop import Loop
 
 MAX_PID_FILE_BYTES = 64
 MAX_FILE_NAME_LENGTH = 200

@@ -13,7 +13,7 @@ from ha.lrm.model.execution import AgentResult, MetadataRead
 from ha.lrm.model.units import unit_metadata, unit_name
 from ha.lrm.msg import ExecutionStatus
 from ha.root import Root
-from ha.shell import Loop
+from ha.shell.loop import Loop
 
 if TYPE_CHECKING:
     from ha.lrm.io.systemd import SystemBus

@@ -13,7 +13,3 @@ Start with `stages`, which lists the steps of a scheduler run in order.
   actions/        creates actions and orders them
   graph/          writes the transition graph
 """
-
-from ha.pe.core.worker import build
-
-__all__ = ["build"]

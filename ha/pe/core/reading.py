@@ -7,7 +7,7 @@ import sys
 
 from ha.cib.language.element import Element
 from ha.pe.core.configuration.sections import read_configuration
-from ha.pe.core.kinds import kind_of
+from ha.pe.core.kinds.table import kind_of
 from ha.pe.core.status.nodes import read_status
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.document import CibError, Document

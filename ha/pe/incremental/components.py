@@ -17,7 +17,7 @@ from msgspec import Struct
 
 from ha.cib.language.element import Element, within
 from ha.pe.core.configuration.operations import is_probe
-from ha.pe.core.kinds import kind_of
+from ha.pe.core.kinds.table import kind_of
 from ha.pe.core.status.failcounts import base_name
 from ha.pe.incremental.node_states import NodeState, is_local_change, state_of
 from ha.pe.incremental.options import Options, has_global_change, options_of

@@ -14,7 +14,7 @@ from ha.pe.io.saved_inputs import InputWriter, SavedInputs
 from ha.pe.model.document import CibError
 from ha.pe.model.requests import Decide, Decided
 from ha.root import Root
-from ha.shell import Loop
+from ha.shell.loop import Loop
 
 
 class DecisionAdapter:

@@ -9,13 +9,3 @@ calls        sends operations to the daemon, and matches its results to them; `a
 link         one TLS channel, as requests and messages
 proxy        serves Pacemaker's tools on the remote host
 """
-
-from __future__ import annotations
-
-from ha.lib.machine import Machine
-from ha.remote.core.connectd import Connectd
-
-
-def build(*, node: str) -> Machine:
-    """Return the core of connectd on the cluster node `node`."""
-    return Connectd(node)

@@ -7,7 +7,7 @@ from lxml import etree
 from msgspec.structs import replace
 
 from ha.ccm.msg import ViewId
-from ha.lib.machine import Connected, Effect, Event, Execute, Finished, Fired, Instant, Received, Started, Wall
+from ha.lib.machine import Connected, Effect, Event, Execute, Finished, Fired, Instant, Machine, Received, Started, Wall
 from ha.lrm.model.account import account_of
 from ha.lrm.model.admission import check_view
 from ha.lrm.model.results import refused_result
@@ -154,3 +154,8 @@ class Connectd:
         else:
             self._outbox.log("info", "exiting: no connection resource runs on this node")
             self._outbox.emit(Execute("exit", Exit()))
+
+
+def build(*, node: str) -> Machine:
+    """Return the core of connectd on the cluster node `node`."""
+    return Connectd(node)

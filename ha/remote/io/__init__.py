@@ -8,7 +8,3 @@ gnutls    the binding to GnuTLS. Python's `ssl` has no pre-shared keys before 3.
 key       the key file
 trial     one blocking attempt to connect, for commands
 """
-
-from ha.remote.io.adapter import ChannelAdapter
-
-__all__ = ["ChannelAdapter"]

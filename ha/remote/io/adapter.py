@@ -15,7 +15,7 @@ from ha.remote.io.key import KeyFileError, key_path, read_key
 from ha.remote.io.opening import Address, Opening
 from ha.remote.io.stream import Stream
 from ha.remote.model.channel import Close, Data, Done, Exit, Failed, Open, Opened, Read, Write
-from ha.shell import Loop
+from ha.shell.loop import Loop
 from ha.shell.threads import Threads
 
 RESOLVER_THREADS = 16

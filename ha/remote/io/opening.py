@@ -19,7 +19,7 @@ from typing import Any, TypeAlias
 from ha.remote.io.gnutls import Session, TlsError
 from ha.remote.io.stream import Stream, acknowledge_now
 from ha.remote.model.channel import Failed, Open
-from ha.shell import Loop
+from ha.shell.loop import Loop
 
 Address: TypeAlias = tuple[socket.AddressFamily, tuple[Any, ...]]
 

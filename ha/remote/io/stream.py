@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable
 
 from ha.remote.io.gnutls import RECORD_BYTES, Session, TlsError
 from ha.remote.model.channel import MAX_READ_BYTES, MAX_UNSENT_BYTES, Data, Failed
-from ha.shell import Loop
+from ha.shell.loop import Loop
 
 RECORDS_PER_TURN = 64
 

@@ -9,7 +9,7 @@ from ha.lib.machine import Finished
 from ha.remote.io.adapter import ChannelAdapter
 from ha.remote.model.channel import Failed, Open
 from ha.root import Root
-from ha.shell import Loop
+from ha.shell.loop import Loop
 
 
 def try_connection(root: Root, host: str, port: int, timeout_ms: int) -> Failed | None:

@@ -54,16 +54,3 @@ Rules
 * The coordinator and every executor reject requests from older membership views (single DC).
 * An executor calls an agent for the DC only with fresh proof of its view. An operator's request needs none.
 """
-
-from __future__ import annotations
-
-from ha.lib.machine import Machine
-from ha.stonith.core.manager import FenceManager
-
-
-def build(*, node: str) -> Machine:
-    """Return the stonithd core for `node`."""
-    return FenceManager(node=node)
-
-
-__all__ = ["build"]

@@ -21,6 +21,7 @@ from ha.lib.machine import (
     Instant,
     Local,
     Lost,
+    Machine,
     Message,
     Outbox,
     Received,
@@ -558,3 +559,8 @@ class FenceManager:
                 self._outbox.log("error", f"cannot write stonithd's records ({operation}): {outcome}")
             case _:
                 raise AssertionError(f"{operation} ended in {outcome!r}")
+
+
+def build(*, node: str) -> Machine:
+    """Return the stonithd core for `node`."""
+    return FenceManager(node=node)

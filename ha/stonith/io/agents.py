@@ -22,7 +22,7 @@ from ha.runner.places import NO_INNER_TIMEOUTS, AgentPlaces, agent_environment, 
 from ha.runner.runners import Runners
 from ha.runner.secrets import SecretError, stored_values, substitute
 from ha.runner.spool import Spool, SpoolError
-from ha.shell import Loop
+from ha.shell.loop import Loop
 from ha.stonith.io.plugins import ACTIONS, Plugin, PluginError, find_plugin, plugin_environment
 from ha.stonith.io.sbd import default_disks
 from ha.stonith.io.scsi_keys import ClusterNameError, key_source

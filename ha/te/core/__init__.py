@@ -4,9 +4,3 @@
 engine      executes a graph in bounded steps; start reading here
 gates       the safety checks and limits that hold back an action whose inputs are done
 """
-
-from __future__ import annotations
-
-from ha.te.core.engine import Engine, build
-
-__all__ = ["Engine", "build"]

@@ -8,7 +8,7 @@ import pytest
 
 from ha.lib.machine import Arm, Disarm, Execute, Fired, Received, Send, Started
 from ha.lrm.msg import ForgetResource, Forgotten, OperationResult, Resource
-from ha.remote.core import build
+from ha.remote.core.connectd import build
 from ha.remote.io.key import key_path
 from ha.remote.msg import ConnectionLost, ConnectionOperationDone, HoldConnections
 from ha.root import Root

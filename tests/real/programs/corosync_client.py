@@ -13,7 +13,7 @@ from pathlib import Path
 
 from ha.corosync.io.adapter import Corosync
 from ha.root import Root
-from ha.shell import Loop
+from ha.shell.loop import Loop
 
 
 def main():

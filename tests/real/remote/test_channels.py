@@ -15,7 +15,8 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from ha.remote.io import ChannelAdapter, gnutls
+from ha.remote.io import gnutls
+from ha.remote.io.adapter import ChannelAdapter
 from ha.remote.io.key import MAX_KEY_BYTES, key_path
 from ha.remote.io.opening import Opening
 from ha.remote.io.stream import Stream

@@ -16,7 +16,7 @@ pytestmark = pytest.mark.heavy
 
 WORKER = """
 import os
-from ha.shell import run_worker
+from ha.shell.worker import run_worker
 
 with open(__file__ + ".loaded", "a") as importers:
     print(os.getpid(), file=importers)

@@ -9,18 +9,18 @@ from typing import Any
 
 import pytest
 
-from ha.attrd.core import build as attrd
-from ha.ccm.core import build as ccm
-from ha.cib.core import build as cib
-from ha.crm.core import build as crmd
-from ha.heartbeat.core import build as heartbeat
+from ha.attrd.core.attrd import build as attrd
+from ha.ccm.core.building import build as ccm
+from ha.cib.core.machine import build as cib
+from ha.crm.core.building import build as crmd
+from ha.heartbeat.core.building import build as heartbeat
 from ha.lib.machine import Machine
 from ha.lib.recording import Header, read
-from ha.lrm.core import build as lrmd
-from ha.pe.core import build as pengine
+from ha.lrm.core.building import build as lrmd
+from ha.pe.core.worker import build as pengine
 from ha.sim.replay import replay
-from ha.stonith.core import build as stonithd
-from ha.te.core import build as tengine
+from ha.stonith.core.manager import build as stonithd
+from ha.te.core.engine import build as tengine
 from tests.real.support import cluster
 from tests.real.support.waiting import wait_for
 

@@ -10,7 +10,8 @@ import pytest
 
 from ha.apphbd.model.starvation import MAX_DEADLINES
 from ha.lib.machine import Arm, Fired, Started
-from ha.shell import BeatTimes, run_worker
+from ha.shell.beats import BeatTimes
+from ha.shell.worker import run_worker
 from tests.real.support.rmd_node import Node
 from tests.real.support.waiting import wait_for
 

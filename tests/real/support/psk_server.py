@@ -8,9 +8,10 @@ import socket
 import threading
 from ctypes import byref, c_size_t, c_void_p
 
-from ha.remote.io import ChannelAdapter, gnutls
+from ha.remote.io import gnutls
+from ha.remote.io.adapter import ChannelAdapter
 from ha.remote.model.channel import Data, Open, Read
-from ha.shell import Loop
+from ha.shell.loop import Loop
 
 TIMEOUT_MS = 20_000
 SERVER = 1

@@ -17,7 +17,7 @@ from pathlib import Path
 
 import pytest
 
-from ha.ccm.io import register_of
+from ha.ccm.io.choice import register_of
 from ha.ccm.io.race import claim_trouble
 from ha.ccm.io.register import attempt
 from ha.ccm.io.s3 import KEY_ID, SECRET_KEY, signed_headers

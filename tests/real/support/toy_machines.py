@@ -26,7 +26,8 @@ from ha.lib.machine import (
 )
 from ha.pe.msg import Schedule, Scheduled
 from ha.root import Root
-from ha.shell import Loop, run_worker
+from ha.shell.loop import Loop
+from ha.shell.worker import run_worker
 from ha.sim.stack import Listener
 
 

@@ -27,7 +27,8 @@ from ha.ccm.msg import (
     ViewProof,
 )
 from ha.cib import msg as cib
-from ha.crm.core import Controller, build
+from ha.crm.core.building import build
+from ha.crm.core.controller import Controller
 from ha.crm.core.dc.triggers import Demand
 from ha.crm.model import FEATURE_SET
 from ha.heartbeat.msg import ModuleStatus, NothingRuns
@@ -52,7 +53,7 @@ from ha.pe.model.node import FEATURE_SET_ATTRIBUTE
 from ha.pe.msg import Schedule, Scheduled
 from ha.rmd.msg import GetWorkers, LeaveCluster, LeftCluster, StartWorker, StopWorker, Workers
 from ha.stonith.msg import Fenced, FenceNode
-from ha.te.core import build as build_te
+from ha.te.core.engine import build as build_te
 from tests.harness import Simulation, Worker
 
 WALL_MS = 1_700_000_000_000

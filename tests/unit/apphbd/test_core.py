@@ -9,8 +9,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ha.apphbd.core import LATENESS_TOLERANCE_MS, build
 from ha.apphbd.core.deadlines import MAX_CLIENTS
+from ha.apphbd.core.machine import LATENESS_TOLERANCE_MS, build
 from ha.apphbd.core.reporter import RMD
 from ha.apphbd.core.rmd_monitor import MAX_SHORT_LIVES, RMD_START_MS, SHORT_LIFE_MS
 from ha.apphbd.core.watched import FORGET_MS

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ha.apphbd.core import build
+from ha.apphbd.core.machine import build
 from ha.apphbd.io import lease_file
 from ha.apphbd.model import End
 from ha.apphbd.msg import LEASE_MS, Beat, Expect, Lease, LeaseLapsed, ShuttingDown, Watchdog

@@ -8,7 +8,7 @@ import socket
 
 import pytest
 
-from ha.apphbd.core import build
+from ha.apphbd.core.machine import build
 from ha.apphbd.io.loop import Loop, boot_time_ms
 from ha.apphbd.io.rmd import Rmd
 from ha.apphbd.msg import Beat, GetClients

@@ -8,7 +8,7 @@ from functools import partial
 
 from lxml import etree
 
-from ha.attrd.core import build
+from ha.attrd.core.attrd import build
 from ha.attrd.model import Interface, WatchInterfaces
 from ha.attrd.msg import Attributes, QueryAttributes, Updated
 from ha.ccm.msg import MAX_MULTICAST_BYTES, Member, MembershipEvent, View, ViewId

@@ -10,7 +10,7 @@ import pytest
 from msgspec.structs import replace
 
 from ha.ccm import model
-from ha.ccm.core import build
+from ha.ccm.core.building import build
 from ha.ccm.msg import (
     Accept,
     ConfirmedDown,

@@ -12,8 +12,10 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from ha.ccm import proof_file
-from ha.ccm.io import FolderRegister, HttpRegister, prover, race, register_of
-from ha.ccm.io.folder import MARK
+from ha.ccm.io import prover, race
+from ha.ccm.io.choice import register_of
+from ha.ccm.io.folder import MARK, FolderRegister
+from ha.ccm.io.http import HttpRegister
 from ha.ccm.io.race import Race
 from ha.ccm.model.proof import Proof
 from ha.ccm.model.register import Grant, encode

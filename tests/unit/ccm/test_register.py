@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from ha.ccm.io import FolderRegister, HttpRegister
-from ha.ccm.io.folder import MARK
+from ha.ccm.io.folder import MARK, FolderRegister
+from ha.ccm.io.http import HttpRegister
 from ha.ccm.io.register import Register
 from ha.ccm.model.register import GRANT_LIMIT_BYTES, Contents, Failed, Outdated, Written
 

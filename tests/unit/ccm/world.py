@@ -12,7 +12,7 @@ from functools import partial
 from random import Random
 from typing import Literal
 
-from ha.ccm.core import build
+from ha.ccm.core.building import build
 from ha.ccm.model import STATE_NAME, decode
 from ha.ccm.msg import (
     ChangeNodes,

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from ha.ccm.msg import Member, MembershipEvent, Synchronized, View, ViewId
-from ha.cib.core import build
+from ha.cib.core.machine import build
 from ha.cib.language.parse import parse
 from ha.cib.model.acl import User
 from ha.cib.model.store import AppendRecords, CheckpointCib, FindUser, KeepDropped, LoadCib, LoadedCib, PublishCib

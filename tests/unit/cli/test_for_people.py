@@ -11,7 +11,8 @@ from click.testing import CliRunner
 from ha.cli.ha.root_group import main
 from ha.client.check.examination import examine
 from ha.heartbeat.io.config import load_as_member
-from ha.heartbeat.model import HaCfError, hostcache
+from ha.heartbeat.model import hostcache
+from ha.heartbeat.model.ha_cf import HaCfError
 from ha.root import Root
 
 HA_CF = "ucast eth0 192.0.2.1\nucast eth1 198.51.100.1\nnode n1 n2 n3\n"

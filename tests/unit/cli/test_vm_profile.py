@@ -9,7 +9,7 @@ from ha.admin.setup.virtualization import virtual_platform
 from ha.config.timing_conditions import Timing
 from ha.heartbeat.model.ha_cf import PROFILES
 from ha.heartbeat.model.ha_cf_parser import parse
-from ha.shell import PROFILE_BEATS
+from ha.shell.beats import PROFILE_BEATS
 from tests.unit.cli.test_cluster_init import init
 
 DMI = "sys/class/dmi/id/"

@@ -7,7 +7,7 @@ import itertools
 from collections import deque
 
 from ha.ccm.msg import MembershipEvent, Synchronized
-from ha.corosync.core.membership import build
+from ha.corosync.core.membership.building import build
 from ha.corosync.model import api
 from ha.corosync.model.settings import Node, Settings
 from ha.lib.machine import (

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections import deque
 
-from ha.corosync.core.transport import build
+from ha.corosync.core.transport.machine import build
 from ha.corosync.model import api
 from ha.corosync.model.settings import Node, Settings
 from ha.heartbeat.msg import Deliver, GetNodes, ModuleStatus, Transmit

@@ -8,7 +8,7 @@ import itertools
 from ha.ccm.msg import Member, MembershipEvent, View, ViewId
 from ha.cib.msg import Answer, Changed, Leading, Version, Written
 from ha.crm import msg
-from ha.crm.core import build
+from ha.crm.core.building import build
 from ha.crm.model import FEATURE_SET
 from ha.lib.machine import Connected, Fired, Local, Received, Remote, Send, Started, Wall
 from ha.lrm.msg import History, OperationResult, Resource

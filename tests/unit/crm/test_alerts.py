@@ -9,7 +9,7 @@ from lxml import etree
 from ha.ccm.msg import ViewId
 from ha.cib.msg import Changed, Version
 from ha.crm import msg
-from ha.crm.core import Controller
+from ha.crm.core.controller import Controller
 from ha.crm.core.dc.alert_distribution import MAX_ATTEMPTS
 from ha.crm.core.member.alerts import MAX_SECTION_LENGTH, MAX_WAITING
 from ha.crm.model import FEATURE_SET

@@ -8,7 +8,8 @@ import pytest
 from ha.attrd.msg import UpdateAttribute
 from ha.ccm.msg import GetViewProof, LayerSettings, Member, MembershipEvent, View, ViewId, ViewProof
 from ha.crm import msg
-from ha.crm.core import Controller, build
+from ha.crm.core.building import build
+from ha.crm.core.controller import Controller
 from ha.crm.core.dc.joins import Joiner, JoinPhase
 from ha.crm.core.member.agent_metadata import Agent
 from ha.crm.core.member.context import MAX_RETRY_MS, Context, Settings

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from ha.ccm.msg import Member, MembershipEvent, View, ViewId
-from ha.crm.core import Controller
+from ha.crm.core.controller import Controller
 from ha.crm.model.recovery.verdict import Loss
 from ha.lib.machine import Local, Received
 from tests.unit.crm.test_controller import crmd

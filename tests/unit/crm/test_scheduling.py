@@ -7,7 +7,7 @@ import pytest
 
 from ha.attrd.msg import DAMPENED_ORIGIN
 from ha.cib.msg import Answer, Changed, Leading, Query, Version, Write, Written
-from ha.crm.core import Controller
+from ha.crm.core.controller import Controller
 from ha.crm.core.dc.triggers import BATCH_MS, PROMPT_CHANGES, STREAM_PAUSE_MS
 from ha.lib.machine import Arm, Connected, Effect, Fired, Local, Received, Send
 from ha.pe.msg import Schedule, Scheduled

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from ha.apphbd.msg import LEASE_MS
 from ha.ccm.msg import GetViewProof, MembershipEvent, ViewProof
 from ha.crm import msg
-from ha.crm.core import Controller
+from ha.crm.core.controller import Controller
 from ha.crm.core.member.watchdog_lease import RENEW_MS
 from ha.crm.model.self_fencing import MARGIN_MS, least_wait_ms, proof_lifetime_ms, wait_of
 from ha.lib.machine import Connected, Effect, Fired, Local, Lost, Received, Remote, Send

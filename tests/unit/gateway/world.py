@@ -3,7 +3,7 @@
 
 from lxml import etree
 
-from ha.gateway.core import build
+from ha.gateway.core.gatewayd import build
 from ha.gateway.model.connections import Accept, Admit, Caller, Chunk, Close, Done, Receive, Reject, Transmit
 from ha.ipc import codec
 from ha.lib.machine import Arm, Connected, Disarm, Execute, Finished, Fired, Local, Note, Received, Send, Started, Wall

@@ -11,8 +11,8 @@ import random
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from ha.haresources.core import Settings, build
-from ha.haresources.core.machine import HaresourcesMachine
+from ha.haresources.core.machine import HaresourcesMachine, build
+from ha.haresources.core.settings import Settings
 from ha.haresources.model.execution import (
     MISSING,
     FenceDevice,

@@ -12,7 +12,7 @@ from ha.haresources.io.config import load_haresources, settings_of
 from ha.haresources.model.execution import FenceDevice, ScriptEnd
 from ha.haresources.model.haresources import HaresourcesError, parse
 from ha.haresources.model.hold import ALL, FOREIGN, LOCAL, NOTHING, seen_from_peer, word_of
-from ha.heartbeat.model import parse as parse_ha_cf
+from ha.heartbeat.model.ha_cf_parser import parse as parse_ha_cf
 from ha.rmd.io.directories import stanzas
 from ha.rmd.io.mode import haresources_mode
 from ha.root import Root

@@ -9,7 +9,8 @@ import pytest
 
 from ha.cli.ha.membership import _show
 from ha.heartbeat.core.arrivals import LEAST_KNOWN, Arrivals
-from ha.heartbeat.model import HaCfError, Times, parse
+from ha.heartbeat.model.ha_cf import HaCfError, Times
+from ha.heartbeat.model.ha_cf_parser import parse
 from ha.heartbeat.msg import Accusations, GetAccusations, PortClosed
 from ha.lib.machine import Client, Received, Wire
 from tests.unit.heartbeat.wire_world import World

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from ha.heartbeat.io import load_authkeys
-from ha.heartbeat.model import AuthKeysError, parse_authkeys
-from ha.heartbeat.model.authkeys import MAX_AUTHKEYS_BYTES, crc32_posix
+from ha.heartbeat.io.config import load_authkeys
+from ha.heartbeat.model.authkeys import MAX_AUTHKEYS_BYTES, AuthKeysError, crc32_posix
+from ha.heartbeat.model.authkeys import parse as parse_authkeys
 from ha.root import Root
 
 

@@ -6,7 +6,7 @@ from __future__ import annotations
 import pytest
 
 from ha.heartbeat.core.throttle import INTERVAL_MS, MAX_SUBJECTS
-from ha.heartbeat.model import parse_authkeys
+from ha.heartbeat.model.authkeys import parse as parse_authkeys
 from ha.heartbeat.model.ha_cf import MAX_NODES
 from ha.heartbeat.model.wire import Fields, pack
 from ha.heartbeat.msg import GetStrangers, Strangers

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from ha.heartbeat.core.detector import Punctuality, Silence
-from ha.heartbeat.model import Times
+from ha.heartbeat.model.ha_cf import Times
 
 TIMES = Times(keepalive_ms=200, warntime_ms=500, deadtime_ms=1000, initdead_ms=10_000)
 

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from ha.heartbeat.io import load
-from ha.heartbeat.model import HaCfError, Times, parse
+from ha.heartbeat.io.config import load
 from ha.heartbeat.model.directives import DIRECTIVES
-from ha.heartbeat.model.ha_cf import MAX_HA_CF_BYTES
+from ha.heartbeat.model.ha_cf import MAX_HA_CF_BYTES, HaCfError, Times
+from ha.heartbeat.model.ha_cf_parser import parse
 from ha.heartbeat.model.time import parse_boolean, parse_time_ms
 from ha.root import Root
 

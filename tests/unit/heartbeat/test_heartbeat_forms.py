@@ -7,9 +7,9 @@ from msgspec.structs import replace
 from ha.apphbd.model import read_apphbd_cf, watchdog_of_ha_cf
 from ha.haresources.model.haresources import HaresourcesError, parse_resource
 from ha.haresources.model.haresources import parse as parse_haresources
-from ha.heartbeat.model import parse
 from ha.heartbeat.model.authkeys import AuthKeysError, parse_file, render
 from ha.heartbeat.model.ha_cf import HaCfError
+from ha.heartbeat.model.ha_cf_parser import parse
 from ha.logd.model import Settings, read_ha_cf
 
 LEAST = "node a b\nbcast eth0\n"

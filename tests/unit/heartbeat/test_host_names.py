@@ -8,7 +8,8 @@ import pytest
 
 from ha.heartbeat.daemon import _of_this_node
 from ha.heartbeat.io import host_names
-from ha.heartbeat.model import HaCfError, parse
+from ha.heartbeat.model.ha_cf import HaCfError
+from ha.heartbeat.model.ha_cf_parser import parse
 from ha.root import Root
 
 HA_CF = parse("node a b\nucast eth0 A\nucast eth0 b.example:700\nucast6 eth1 b.example\nping gw\n", "f")

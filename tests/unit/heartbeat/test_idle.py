@@ -7,7 +7,7 @@ from itertools import pairwise
 import pytest
 
 from ha.heartbeat.io.beat_times import beat_times
-from ha.heartbeat.model import parse
+from ha.heartbeat.model.ha_cf_parser import parse
 from ha.heartbeat.model.ticks import next_tick
 from ha.lib.machine import Arm, Disarm, Fired, Wall
 from tests.unit.heartbeat.wire_world import WALL_OFFSET_MS, World

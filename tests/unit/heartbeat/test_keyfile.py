@@ -7,10 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from ha.heartbeat.core import build
+from ha.heartbeat.core.building import build
 from ha.heartbeat.io.keyfile import POLL_INTERVAL_MS, KeyFile
-from ha.heartbeat.model import AuthKeys, parse, parse_authkeys
-from ha.heartbeat.model.authkeys import WatchKeys
+from ha.heartbeat.model.authkeys import AuthKeys, WatchKeys
+from ha.heartbeat.model.authkeys import parse as parse_authkeys
+from ha.heartbeat.model.ha_cf_parser import parse
 from ha.lib.machine import Execute, Finished, Note, Started
 from ha.root import Root
 from tests.unit.heartbeat.test_media import HandDrivenLoop

@@ -5,7 +5,7 @@ import pytest
 from msgspec.structs import replace
 
 from ha.heartbeat.core.detector import LONG_SILENCE_KEPT_MS, Silence
-from ha.heartbeat.model import Times
+from ha.heartbeat.model.ha_cf import Times
 from ha.heartbeat.msg import LongSilence
 
 TIMES = Times(keepalive_ms=200, warntime_ms=500, deadtime_ms=1000, initdead_ms=10_000)

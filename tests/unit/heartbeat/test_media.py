@@ -12,7 +12,8 @@ import pytest
 
 from ha.heartbeat.io import udp
 from ha.heartbeat.io.media import MAX_PACKETS_PER_WAKE, OPENERS, RETRY_MS, Media
-from ha.heartbeat.model import Medium, parse
+from ha.heartbeat.model.ha_cf_parser import parse
+from ha.heartbeat.model.medium import Medium
 from ha.heartbeat.msg import PortClosed
 from ha.lib.machine import Packet, Received, Wire
 

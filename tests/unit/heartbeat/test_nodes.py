@@ -5,9 +5,10 @@ from __future__ import annotations
 
 import pytest
 
-from ha.heartbeat.core import build
+from ha.heartbeat.core.building import build
 from ha.heartbeat.core.nodes import TRANSITIONS
-from ha.heartbeat.model import parse, parse_authkeys
+from ha.heartbeat.model.authkeys import parse as parse_authkeys
+from ha.heartbeat.model.ha_cf_parser import parse
 from ha.heartbeat.msg import (
     Accusations,
     GetAccusations,

@@ -5,9 +5,10 @@ from __future__ import annotations
 
 import pytest
 
-from ha.heartbeat.core import build
+from ha.heartbeat.core.building import build
 from ha.heartbeat.io.icmp import HEADER, checksum
-from ha.heartbeat.model import HaCfError, parse
+from ha.heartbeat.model.ha_cf import HaCfError
+from ha.heartbeat.model.ha_cf_parser import parse
 from ha.lib.machine import Note, Packet, Received, Send, Started, Wall, Wire
 from tests.unit.heartbeat.wire_world import KEYS, WALL_OFFSET_MS
 

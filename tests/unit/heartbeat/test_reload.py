@@ -6,7 +6,8 @@ from __future__ import annotations
 import pytest
 
 from ha.heartbeat.core.reload import APPLIED, FOLLOW, merge
-from ha.heartbeat.model import HaCf, parse
+from ha.heartbeat.model.ha_cf import HaCf
+from ha.heartbeat.model.ha_cf_parser import parse
 
 FILE = "keepalive 200ms\ndeadtime 2\nnode a b\nbcast eth0\n"
 

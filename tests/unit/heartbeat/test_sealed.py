@@ -9,8 +9,9 @@ import pytest
 from msgspec.msgpack import encode
 
 from ha.heartbeat.core.transmitter import Transmitter
-from ha.heartbeat.model import AuthKeys, AuthKeysError, parse, parse_authkeys
-from ha.heartbeat.model.authkeys import render
+from ha.heartbeat.model.authkeys import AuthKeys, AuthKeysError, render
+from ha.heartbeat.model.authkeys import parse as parse_authkeys
+from ha.heartbeat.model.ha_cf_parser import parse
 from ha.heartbeat.model.wire import BadSignature, Fields, Nonces, WireError, pack, sealed, unpack
 from ha.heartbeat.model.wire.sealed import HEADER, START
 from ha.lib.machine import Outbox, Packet, Received, Send, Started, Wall, Wire
@@ -197,8 +198,8 @@ def test_a_packet_sent_on_two_media_has_one_nonce_and_one_ciphertext() -> None:
     world, _ = encrypted_world(["a", "b"])
     world.hosts["a"].media = "bcast eth0 eth1"
     world.hosts["a"].life = 0
-    from ha.heartbeat.core import build
-    from ha.heartbeat.model import parse
+    from ha.heartbeat.core.building import build
+    from ha.heartbeat.model.ha_cf_parser import parse
 
     core = build(node="a", ha_cf=parse("node a b\nbcast eth0 eth1\n", "ha.cf"), keys=world.keys, boot_id="boot")
     core.step(Started("a-1", 7, {}), 1_000)

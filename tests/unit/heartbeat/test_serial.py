@@ -12,7 +12,8 @@ from pathlib import Path
 import pytest
 
 from ha.heartbeat.io.serial import SerialMedium
-from ha.heartbeat.model import parse, parse_authkeys
+from ha.heartbeat.model.authkeys import parse as parse_authkeys
+from ha.heartbeat.model.ha_cf_parser import parse
 from ha.heartbeat.model.wire import Fields, Nonces, pack, unpack
 from ha.heartbeat.model.wire.line import MAX_LINE_PACKET_BYTES, Splitter, frame
 

@@ -8,7 +8,7 @@ import zlib
 
 import pytest
 
-from ha.heartbeat.model import parse_authkeys
+from ha.heartbeat.model.authkeys import parse as parse_authkeys
 from ha.heartbeat.model.wire import (
     MAX_FIELDS,
     MAX_NESTING,

@@ -12,8 +12,10 @@ import itertools
 import random
 from dataclasses import dataclass, field
 
-from ha.heartbeat.core import build
-from ha.heartbeat.model import AuthKeys, parse, parse_authkeys
+from ha.heartbeat.core.building import build
+from ha.heartbeat.model.authkeys import AuthKeys
+from ha.heartbeat.model.authkeys import parse as parse_authkeys
+from ha.heartbeat.model.ha_cf_parser import parse
 from ha.heartbeat.msg import Announced, Deliver, LinkStatus, ModuleStatus, NodeStatus, Transmit
 from ha.lib.machine import (
     Arm,

@@ -24,8 +24,7 @@ from ha.lib.machine import (
     Stopping,
     Wall,
 )
-from ha.logd.core import build
-from ha.logd.core.logd import GATHER_MS, MAX_QUEUED_LINES
+from ha.logd.core.logd import GATHER_MS, MAX_QUEUED_LINES, build
 from ha.logd.model import Settings, Write, Written
 from ha.logd.msg import GetLevels, Levels, Record, Reopen, SetLevel
 

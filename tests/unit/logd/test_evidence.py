@@ -19,8 +19,8 @@ from ha.lib.machine import (
     Reply,
     Send,
 )
-from ha.logd.core import build
 from ha.logd.core.evidence import KEPT_MS, MAX_ARCHIVES, PART_BYTES
+from ha.logd.core.logd import build
 from ha.logd.model import Collect, Collected, Settings
 from ha.logd.msg import EvidencePart, GetEvidence, Record, Reopen, SetLevel
 

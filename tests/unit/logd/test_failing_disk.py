@@ -9,12 +9,12 @@ from ha.ipc.disk_files import read_faults
 from ha.ipc.disks import DiskFault
 from ha.lib.log_events import DiskFailed, fields_of
 from ha.lib.machine import Everyone, Execute, Local, Received, Remote, Send
-from ha.logd.core import build
+from ha.logd.core.logd import build
 from ha.logd.io.outlets import File, Outlets
 from ha.logd.model import Settings, Write
 from ha.logd.msg import Record
 from ha.root import Root
-from ha.shell import Loop
+from ha.shell.loop import Loop
 
 EVENT = fields_of(DiskFailed("/state", "No space"))
 FAULT = Record(at_ms=0, boot_ms=0, module="ccm", node="n1", pid=1, level="critical", text="it is full", event=EVENT)

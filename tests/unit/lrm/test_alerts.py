@@ -25,8 +25,8 @@ from ha.lib.machine import (
     Started,
     Wall,
 )
-from ha.lrm.core import build
 from ha.lrm.core.alerts import GUARD_MARGIN_MS, MAX_PARALLEL, MAX_WAITING
+from ha.lrm.core.building import build
 from ha.lrm.io.alerts import alert_job, timestamp
 from ha.lrm.model.alerts import REVIEW_FAILED, settings_of
 from ha.lrm.model.execution import AgentResult, KillAgent, RunAlertAgent

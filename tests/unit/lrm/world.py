@@ -25,7 +25,7 @@ from ha.lib.machine import (
     Wall,
 )
 from ha.lib.machine import Message as AnyMessage
-from ha.lrm.core import build
+from ha.lrm.core.building import build
 from ha.lrm.model.execution import (
     AdoptAgents,
     AgentResult,

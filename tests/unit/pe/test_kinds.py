@@ -12,9 +12,9 @@ from lxml import etree
 from ha.cib.language.scores import MINUS_INFINITY
 from ha.cli.render.monitor.xml_resources import append_resources
 from ha.cli.render.status_text import status_lines
-from ha.pe.core import kinds
 from ha.pe.core.constraints import colocation
 from ha.pe.core.engine import schedule
+from ha.pe.core.kinds import table as kinds
 from ha.pe.core.kinds.group import Group
 from tests.unit.pe.following import Follower
 from tests.unit.pe.small_cib import NOW, Plan, cib, primitive, running

@@ -12,7 +12,7 @@ import pytest
 
 from ha.cib.msg import CibCopy, CibGone, ReadCib, Version
 from ha.lib.machine import Connected, Effect, Execute, Finished, Local, Note, Received, Send
-from ha.pe.core import build
+from ha.pe.core.worker import build
 from ha.pe.io import decisions, saved_inputs
 from ha.pe.io.cached_cib import CachedCib
 from ha.pe.io.decisions import decide

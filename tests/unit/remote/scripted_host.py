@@ -7,7 +7,7 @@ from lxml import etree
 
 from ha.lib.machine import Arm, Disarm, Execute, Finished, Fired, Local, Note, Received, Send, Started, Wall
 from ha.lrm.msg import OperationResult, Resource, RunOperation
-from ha.remote.core import build
+from ha.remote.core.connectd import build
 from ha.remote.model import frames
 from ha.remote.model.channel import Close, Data, Exit, Failed, Open, Opened, Read, Write
 from ha.remote.msg import ConnectionOperation, ConnectionOperationDone, HoldConnections

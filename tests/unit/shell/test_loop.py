@@ -14,8 +14,9 @@ import pytest
 
 from ha.lib.machine import Arm, Disarm, Effect, Event, Fired, Instant, Started
 from ha.root import Root
-from ha.shell import loop, run_worker
+from ha.shell import loop
 from ha.shell.beats import Beater
+from ha.shell.worker import run_worker
 
 
 @dataclass

@@ -28,7 +28,7 @@ from ha.lib.machine import (
 )
 from ha.lib.sbd.model import Daemon
 from ha.runner.model import Adopted, AdoptedJob
-from ha.stonith.core import build
+from ha.stonith.core.manager import build
 from ha.stonith.model.execution import (
     AdoptFenceAgents,
     AwaitFenceAgent,

@@ -7,7 +7,7 @@ import pytest
 
 from ha.ccm.msg import ViewId
 from ha.lib.machine import Arm, Connected, Disarm, Effect, Fired, Local, Lost, Received, Send, Started
-from ha.te.core import Engine, build
+from ha.te.core.engine import Engine, build
 from ha.te.msg import AbortTransition, ActionDone, RequestAction, StartTransition, TransitionDone
 
 CRMD = Local("crmd")

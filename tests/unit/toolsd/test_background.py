@@ -17,7 +17,7 @@ from ha.client.errors import ClientError
 from ha.crm.msg import State
 from ha.lib import system_calls
 from ha.rmd.io import image
-from ha.shell import Loop
+from ha.shell.loop import Loop
 from ha.toolsd import producer_process
 from ha.toolsd.background import BackgroundWork
 from ha.toolsd.model import PRODUCERS, Busy, Demote, Failed, Kill, NotDc, Producer, Refreshed, Run, Upgraded

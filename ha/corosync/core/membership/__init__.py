@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The worker ccm on corosync: views, quorum and multicast. docs/internals/corosync.md has the rules.
 
+    building    `build`, which makes the Machine from its settings
     machine     the Machine: dispatches events and messages
     context     the outbox, with the durable state and this node's incarnation
     state       what is kept on disk
@@ -27,17 +28,3 @@ corosync delivers messages and changes of the group in one order, so all members
 If the reports show that everybody holds the right view already, the round ends after the first step. So the restart of
 a worker changes no view.
 """
-
-from __future__ import annotations
-
-from ha.corosync.core.membership.context import Context
-from ha.corosync.core.membership.machine import Membership
-from ha.lib.machine import Machine
-
-INITDEAD_MS = 10_000
-"""How long nodes that start without a cluster wait for the others, which they would otherwise fence."""
-
-
-def build(*, node: str, boot_id: str, initdead_ms: int = INITDEAD_MS) -> Machine:
-    """Create the ccm of `node`. It takes the node list and all other times from corosync."""
-    return Membership(Context(node, boot_id), initdead_ms)

@@ -7,16 +7,3 @@ channels   what is exchanged with each peer, and how a loss of messages becomes 
 nodes      the state of the other nodes and of the links to them
 frames     the format of the messages between these workers
 """
-
-from __future__ import annotations
-
-from ha.corosync.core.transport.machine import Transport
-from ha.lib.machine import Machine
-
-
-def build(*, node: str, boot_id: str) -> Machine:
-    """Create the transport of `node`. `boot_id` changes only when the machine boots."""
-    return Transport(node, boot_id)
-
-
-__all__ = ["build"]

@@ -44,6 +44,7 @@ from ha.lib.machine import (
     Instant,
     Local,
     Lost,
+    Machine,
     Message,
     Outbox,
     Received,
@@ -213,3 +214,8 @@ class Transport:
         deadtime_ms = 0 if self._session.settings is None else self._session.settings.deadtime_ms
         new_since = self._outbox.now - max(deadtime_ms + LINKS_INTERVAL_MS, msg.LEAST_LINK_GRACE_MS)
         return sorted([own, *(peer.line(new_since) for peer in self._nodes)], key=lambda line: line.node)
+
+
+def build(*, node: str, boot_id: str) -> Machine:
+    """Create the transport of `node`. `boot_id` changes only when the machine boots."""
+    return Transport(node, boot_id)
