@@ -9,15 +9,16 @@ import sys
 from msgspec.structs import replace
 
 from ha.apphbd.core.machine import build
-from ha.apphbd.io import failure_file, in_force, lease_file, stop_notice, sysfs
+from ha.apphbd.io import failure_file, in_force, lease_file, stop_notice
 from ha.apphbd.io.beats import inherited_line
 from ha.apphbd.io.loop import Loop, boot_time_ms
 from ha.apphbd.io.realtime import PRIORITY, lock_memory, stop_collecting, take_priority
 from ha.apphbd.io.rmd import Rmd, Takeover, short_lives
-from ha.apphbd.io.settings import WATCHDOG_VARIABLE, read_settings
+from ha.apphbd.io.settings import read_settings
 from ha.apphbd.io.stderr import to_stderr
 from ha.apphbd.io.watchdog import Watchdog, WatchdogError
-from ha.apphbd.model import PLAYGROUND_MARKER, Settings, driver
+from ha.apphbd.io.watchdog_check import allows_fakes, check_device
+from ha.apphbd.model import Settings, driver
 from ha.apphbd.msg import ClientEvent
 from ha.lib.directives import ConfigError
 from ha.lib.sbd.settings import refuse_shared_watchdog
@@ -86,23 +87,6 @@ def main(root: Root) -> int:
     return status
 
 
-def allows_fakes(root: Root) -> bool:
-    """Return True if the node is marked as part of a test or playground, where a plain file may act as its watchdog."""
-    return WATCHDOG_VARIABLE in os.environ or (bool(root.prefix) and root.path(PLAYGROUND_MARKER).exists())
-
-
-def check_watchdog(root: Root) -> None:
-    """Raise ConfigError if apphbd could not use the configured device. It is not opened: that would start it."""
-    device = read_settings(root).watchdog_device
-    if not device:
-        return
-    refuse_shared_watchdog(root, device)
-    if not os.path.exists(device):
-        raise ConfigError(f"watchdog {device}: no such device: load its driver, or remove it from the configuration")
-    if reason := driver.refusal(device, sysfs.kind_of(os.stat(device)), fakes_allowed=allows_fakes(root)):
-        raise ConfigError(reason)
-
-
 def former_failure(root: Root) -> ClientEvent | None:
     """Return the saved failure for which the node must still be reset, or None.
 
@@ -136,12 +120,3 @@ def _unshared_settings(root: Root) -> Settings:
     settings = read_settings(root)
     refuse_shared_watchdog(root, settings.watchdog_device)
     return settings
-
-
-def check_device(former: Settings, new: Settings) -> None:
-    """Raise ConfigError if the `new` settings would stop feeding the watchdog that runs under the `former` ones."""
-    if former.watchdog_device not in ("", new.watchdog_device):
-        raise ConfigError(
-            f"watchdog {former.watchdog_device} is running but no longer configured, and would reset the machine: "
-            "stop the node and start it instead"
-        )

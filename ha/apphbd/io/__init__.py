@@ -11,6 +11,7 @@ applications    the classic apphb socket
 links           a listening socket for workers and tools *
 rmd             the channel to rmd, and the first half of a takeover
 watchdog        the kernel's watchdog device
+watchdog_check  checks that device without opening it *
 settings        reads apphbd.cf, also for commands *
 sysfs           properties of a watchdog that is not open
 ancestry, process_groups, usage, realtime, stderr

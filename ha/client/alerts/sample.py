@@ -17,9 +17,9 @@ from ha.client.exit_codes import Exit
 from ha.client.source import alert_deliveries
 from ha.crm.model.alerts import AlertAgent, AlertEvent, call_of, node_event, read_alerts
 from ha.lib.masking import RECIPIENT, mask_value
-from ha.lrm.core.alerts import agent_request, failure_of
 from ha.lrm.io.alerts import alert_job, output_secrets
 from ha.lrm.io.results import agent_result
+from ha.lrm.model.alert_calls import agent_request, failure_of
 from ha.rmd.io.directories import cluster_owner
 from ha.root import Root
 from ha.runner import process

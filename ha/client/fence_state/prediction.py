@@ -18,15 +18,13 @@ from ha.cib.language.node_names import node_key
 from ha.client.fence_state.device_evidence import DeviceEvidence
 from ha.client.problems import Problem, error
 from ha.crm.model.self_fencing import wait_of
-from ha.lib.machine import Outbox
-from ha.stonith.core.plan import Step, attempt_limit_ms, executors, fencing_ends_machine, make_plan, step_timeout_ms
-from ha.stonith.core.registry import NO_REMOTE_WATCHDOG, Registry
-from ha.stonith.core.sbd_reports import SbdReports
-from ha.stonith.core.watchdogs import Watchdogs
 from ha.stonith.model.configuration import parse_configuration
 from ha.stonith.model.device import Device, attempt_timeout_ms
 from ha.stonith.model.execution import FenceMetadata
+from ha.stonith.model.fence_devices import NO_REMOTE_WATCHDOG, FenceDevices
+from ha.stonith.model.plan import Step, attempt_limit_ms, executors, fencing_ends_machine, make_plan, step_timeout_ms
 from ha.stonith.model.sbd import uses_sbd
+from ha.stonith.model.sbd_coverage import SbdCoverage
 from ha.stonith.msg import FenceAction, FencingStatus, SbdSlot, SbdState
 
 CHECK_DEVICES = "check the devices and their constraints: ha fencing status; after a repair: ha fencing drill"
@@ -69,11 +67,10 @@ class _Trial(Struct, frozen=True):
     uses: tuple[DeviceUse, ...] = ()
 
 
-class _ReportedWatchdogs(Watchdogs):
+class _ReportedWatchdogs:
     """The nodes' watchdogs according to stonithd. A node that it does not know is assumed to have one."""
 
     def __init__(self, reported: FencingStatus | None, assumed_ms: int) -> None:
-        super().__init__(Outbox(), "")
         self._assumed_ms = assumed_ms
         self._waits = {each.node: reported.watchdogs.get(each.node, 0) for each in reported.nodes} if reported else {}
 
@@ -84,11 +81,10 @@ class _ReportedWatchdogs(Watchdogs):
         return node not in self._waits
 
 
-class _ReportedSbd(SbdReports):
+class _ReportedSbd(SbdCoverage):
     """The nodes' sbd daemons according to stonithd, which reports each one that is not known to run."""
 
     def __init__(self, reported: FencingStatus | None) -> None:
-        super().__init__(Outbox(), "")
         findings = reported.findings if reported else ()
         self._missing = {(each.device, each.node) for each in findings if each.sbd == "missing"}
         self._waits = reported.sbd_lease_waits if reported else {}
@@ -122,7 +118,7 @@ class Fencer:
         self._watchdogs, self._sbd = _ReportedWatchdogs(reported, self.watchdog_wait_ms), _ReportedSbd(reported)
         fencings = [each.last_fence for each in reported.nodes if each.last_fence] if reported else []
         self._evidence = DeviceEvidence(cib, reported.drills if reported else (), fencings)
-        self._registries: dict[str, Registry] = {}
+        self._registries: dict[str, FenceDevices] = {}
         dc_id = cib.get("dc-uuid")
         states = cib.iterfind("status/node_state")
         self._dc = next((node_key(each.get("uname", "")) for each in states if each.get("id") == dc_id), "")
@@ -197,14 +193,14 @@ class Fencer:
     def _action(self) -> FenceAction:
         return "off" if self._configuration.options.fences_off else "reboot"
 
-    def _registry(self, node: str) -> Registry:
+    def _registry(self, node: str) -> FenceDevices:
         """Return the devices as the stonithd of this node knows them."""
         node = node if self._has_rules else ""
         if node not in self._registries:
-            registry = self._registries[node] = Registry(Outbox(), self._watchdogs, self._sbd)
-            registry.configuration = parse_configuration(self._xml, self._now_s, node) if node else self._configuration
+            configuration = parse_configuration(self._xml, self._now_s, node) if node else self._configuration
+            registry = self._registries[node] = FenceDevices(configuration, self._watchdogs.wait_ms, self._sbd)
             for agent, found in self._metadata.items():
-                registry.on_metadata(agent, found)
+                registry.store_metadata(agent, found)
         return self._registries[node]
 
     def _results(self, target: str, members: tuple[str, ...], quorate: bool) -> list[Fence | str]:
@@ -224,7 +220,7 @@ class Fencer:
             return Fence(sum(trial.bound_ms for trial in trials), tuple(devices), is_sure, uses)
         return "; ".join(dict.fromkeys(trial.failure for trial in trials)) or _why_no_level(registry, key)
 
-    def _covers(self, registry: Registry, name: str, target: str) -> bool:
+    def _covers(self, registry: FenceDevices, name: str, target: str) -> bool:
         """Return True if the configuration or a test shows that a device of the plan has the target."""
         device = registry.configuration.devices.get(name)
         return device is None or bool(registry.reach(device, target)) or self._evidence.has_found(device, target)
@@ -276,7 +272,7 @@ def _unfenceable(target: str, why: str, remedy: str) -> Problem:
     return error("node-unfenceable", [target], f"{target} cannot be fenced: {why}", remedy)
 
 
-def _why_no_level(registry: Registry, target: str) -> str:
+def _why_no_level(registry: FenceDevices, target: str) -> str:
     configuration = registry.configuration
     for name in (name for level in configuration.levels_of(target) for name in level):
         if (device := registry.device(name)) is None:

@@ -72,6 +72,6 @@ def keeps_resources(
 ) -> bool:
     """Return True if a survivor keeps its resources, because its peer cannot take them over while it runs.
 
-    `fencing_ends_machine` is False if the node has a watchdog lease, and otherwise comes from `ha.stonith.core.plan`.
+    `fencing_ends_machine` is False if the node has a watchdog lease, and otherwise comes from `ha.stonith.model.plan`.
     """
     return fencing_ends_machine if configuration.stonith_enabled else lets_survivor_keep(commitment)

@@ -25,10 +25,10 @@ from typing import Literal, TypeAlias
 from ha.haresources.core.announce import announce
 from ha.haresources.core.peer import Peer
 from ha.haresources.core.record import RecordFile
-from ha.haresources.core.settings import Settings
 from ha.haresources.core.work import Work
 from ha.haresources.model.hold import ALL, FOREIGN, LOCAL, NOTHING, WORDS, Hold, seen_from_peer, word_of
 from ha.haresources.model.record import Record
+from ha.haresources.model.settings import Settings
 from ha.lib.machine import Outbox
 
 Phase: TypeAlias = Literal[

@@ -14,9 +14,9 @@ from __future__ import annotations
 from ha.haresources.core.announce import announce
 from ha.haresources.core.conversation import Conversation
 from ha.haresources.core.peer import FENCE_AGAIN, Peer
-from ha.haresources.core.settings import Settings
 from ha.haresources.model.execution import FenceEnd, FencePeer
 from ha.haresources.model.hold import ALL
+from ha.haresources.model.settings import Settings
 from ha.lib.machine import Fence, Outbox
 
 RETRY_MS = 10_000

@@ -11,10 +11,10 @@ from ha.haresources.core.conversation import ASK_AGAIN, FAILBACK, FAILED, TRANSF
 from ha.haresources.core.lost_peer import GRACE, LostPeer
 from ha.haresources.core.peer import FENCE_AGAIN, Peer
 from ha.haresources.core.record import RecordFile
-from ha.haresources.core.settings import Settings
 from ha.haresources.core.work import PAUSE, Work
 from ha.haresources.model.execution import FenceEnd, ScriptEnd
 from ha.haresources.model.hold import ALL, NOTHING, WORDS, Hold, word_of
+from ha.haresources.model.settings import Settings
 from ha.haresources.msg import Answer, ConfirmDead, GetHolding, GoStandby, GroupLine, Holding, TakeOver
 from ha.heartbeat.msg import Announced, NodeStatus, NothingRuns, ResourcesHeld
 from ha.lib.machine import (

@@ -5,8 +5,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ha.haresources.core.settings import Settings
 from ha.haresources.model.hold import ALL, LOCAL, NOTHING, WORDS, Hold
+from ha.haresources.model.settings import Settings
 from ha.heartbeat.msg import NodeState, NodeStatus
 from ha.lib.machine import Outbox
 

@@ -13,10 +13,10 @@ from typing import TypeAlias
 
 from msgspec import Struct
 
-from ha.haresources.core.settings import Settings
 from ha.haresources.model.execution import CUT_SHORT, MISSING, RunScript, ScriptEnd, SettleScripts
 from ha.haresources.model.haresources import Group, Resource
 from ha.haresources.model.hold import ALL, Hold
+from ha.haresources.model.settings import Settings
 from ha.lib.machine import Execute, Outbox
 
 STOP_RETRIES = 10  # HA_STOPRETRYMAX of Heartbeat 3.0.6

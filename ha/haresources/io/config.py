@@ -6,9 +6,9 @@ from __future__ import annotations
 import os
 from collections.abc import Collection
 
-from ha.haresources.core.settings import Settings
 from ha.haresources.model.execution import FenceDevice
 from ha.haresources.model.haresources import MAX_HARESOURCES_BYTES, Haresources, HaresourcesError, parse
+from ha.haresources.model.settings import Settings
 from ha.heartbeat.model.ha_cf import HaCf
 from ha.lib.directives import ConfigError
 from ha.lib.whole_file import read_text

@@ -16,8 +16,9 @@ from collections import deque
 
 from ha.lib.machine import Execute, Instant, Level, Outbox
 from ha.lib.masking import RECIPIENT, mask_value
+from ha.lrm.model.alert_calls import agent_request, failure_of
 from ha.lrm.model.alerts import REVIEW_FAILED, settings_of
-from ha.lrm.model.execution import AgentResult, KillAgent, RunAlertAgent
+from ha.lrm.model.execution import AgentResult, KillAgent
 from ha.lrm.msg import AlertOutcome, RunAlert
 
 MAX_PARALLEL = 4
@@ -111,20 +112,6 @@ class Alerts:
         text = f"alert {alert}: killing its runner, which has not responded {GUARD_MARGIN_MS} ms after the timeout"
         self._outbox.log("error", text)
         self._outbox.emit(Execute(f"kill {job}", KillAgent(job=job)))
-
-
-def agent_request(message: RunAlert, job: str, timeout_ms: int) -> RunAlertAgent:
-    return RunAlertAgent(
-        job=job, path=message.path, timeout_ms=timeout_ms, timestamp_format=message.timestamp_format,
-        at_ms=message.at_ms, environment=message.environment, alert=message.alert, settings=settings_of(message),
-    )  # fmt: skip
-
-
-def failure_of(outcome: AgentResult) -> str:
-    """Return why an alert agent has failed, or ""."""
-    if outcome.status == "done" and outcome.rc == 0:
-        return ""
-    return outcome.exit_reason or outcome.output.rpartition("\n")[2] or f"the agent has exited with {outcome.rc}"
 
 
 def _receiver(message: RunAlert) -> str:

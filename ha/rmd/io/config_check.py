@@ -17,9 +17,9 @@ from collections.abc import Callable, Iterable, Iterator, MutableMapping
 from functools import partial
 from pathlib import Path
 
-from ha.apphbd.daemon import check_device, check_watchdog
 from ha.apphbd.io import in_force
 from ha.apphbd.io.settings import read_settings as read_apphbd_settings
+from ha.apphbd.io.watchdog_check import check_device, check_watchdog
 from ha.lib import system_calls
 from ha.lib.directives import ConfigError
 from ha.rmd.io.configuration import read_settings

@@ -9,12 +9,11 @@ The node that receives a request is its coordinator. The node that calls a fence
 
     manager           the Machine: dispatches events
     cluster           the membership, the newest view and the wall clock
-    registry          the configured devices, their agents' metadata, and the nodes that each can fence
+    registry          reads the configured devices and their agents' metadata
     request           one fencing request and its progress
     coordinator       accepts, merges, delays and answers the requests that this node receives
     remote_targets    the session of a remote node, which takes the place of an incarnation
-    plan              the levels and steps for one target
-    attempts          follows a plan: asks one executor after another for each step
+    attempts          follows a plan (`ha.stonith.model.plan`): asks one executor after another for each step
     verdicts          whether a level whose agents have succeeded has fenced its target
     survivors         checks that the target of a power fencing is not still running
     confirmations     recent answers, for requests that are repeated

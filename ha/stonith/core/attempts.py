@@ -17,13 +17,14 @@ from msgspec.structs import replace
 from ha.lib.machine import Outbox, Remote
 from ha.stonith.core.cluster import Cluster
 from ha.stonith.core.device_calls import DeviceCalls
-from ha.stonith.core.plan import attempt_limit_ms, executors, make_plan, step_timeout_ms
 from ha.stonith.core.rate_limit import RateLimit
-from ha.stonith.core.registry import NO_REMOTE_WATCHDOG, Registry
+from ha.stonith.core.registry import Registry
 from ha.stonith.core.request import MAX_REPORTED_FAILURES, Request
 from ha.stonith.core.started_devices import StartedDevices
 from ha.stonith.core.survivors import Success
 from ha.stonith.core.verdicts import Verdicts
+from ha.stonith.model.fence_devices import NO_REMOTE_WATCHDOG
+from ha.stonith.model.plan import attempt_limit_ms, executors, make_plan, step_timeout_ms
 from ha.stonith.msg import (
     DeviceRan,
     FenceAction,

@@ -23,13 +23,13 @@ from ha.stonith.core.cluster import CRMD, EVERY_STONITHD, Cluster
 from ha.stonith.core.executor import Executor, Priority, Task
 from ha.stonith.core.history import FenceLog
 from ha.stonith.core.host_checks import HostCheck, HostChecks
-from ha.stonith.core.plan import may_execute_own
 from ha.stonith.core.registry import Registry
 from ha.stonith.core.self_fencing import SelfFencing, Wait
 from ha.stonith.core.survivors import Success
 from ha.stonith.core.verdicts import Verdicts
 from ha.stonith.model.device import FENCE_WATCHDOG, Device
 from ha.stonith.model.execution import FAILURE, DropFenceJob, FenceAgentResult, KeepFenceRecord
+from ha.stonith.model.plan import may_execute_own
 from ha.stonith.model.records import OUTCOMES, Outcomes, Ticket, decode, encode
 from ha.stonith.msg import DeviceRan, Fenced, FenceEvent, FenceReport, RunDevice
 

@@ -45,7 +45,6 @@ from ha.stonith.core.executor import Executor, Task
 from ha.stonith.core.history import FenceLog
 from ha.stonith.core.host_checks import HostChecks
 from ha.stonith.core.permits import Permits
-from ha.stonith.core.plan import fencing_ends_machine
 from ha.stonith.core.power_questions import HEARTBEAT, PowerQuestions
 from ha.stonith.core.registry import CIB, Registry
 from ha.stonith.core.remote_targets import QUERY_PREFIX
@@ -70,6 +69,7 @@ from ha.stonith.model.execution import (
     FenceMetadata,
     KillFenceAgent,
 )
+from ha.stonith.model.plan import fencing_ends_machine
 from ha.stonith.model.records import (
     DRILLS,
     HISTORY,

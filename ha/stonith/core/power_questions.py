@@ -26,12 +26,12 @@ from ha.lib.machine import Instant, Local, Outbox
 from ha.stonith.core.cluster import EVERY_STONITHD, Cluster
 from ha.stonith.core.device_tests import DeviceTests
 from ha.stonith.core.executor import Executor, Task
-from ha.stonith.core.plan import make_plan
 from ha.stonith.core.registry import Registry
 from ha.stonith.core.started_devices import StartedDevices
 from ha.stonith.model.device import Device
 from ha.stonith.model.device_test import reports_off
 from ha.stonith.model.execution import FenceAgentResult
+from ha.stonith.model.plan import make_plan
 from ha.stonith.model.power_off import device_obstacle, late_answer
 
 HEARTBEAT = Local("heartbeat")

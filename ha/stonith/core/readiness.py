@@ -7,9 +7,9 @@ from collections.abc import Iterator
 
 from ha.stonith.core.device_tests import DeviceTests
 from ha.stonith.core.history import FenceLog
-from ha.stonith.core.plan import fencing_ends_machine, make_plan, sbd_devices_for
 from ha.stonith.core.registry import Registry
 from ha.stonith.model.device_test import definition
+from ha.stonith.model.plan import fencing_ends_machine, make_plan, sbd_devices_for
 from ha.stonith.model.sbd import remedy
 from ha.stonith.msg import DeviceDrill, Finding, NodeFencing
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Knows the fence devices: their configuration, their agents' metadata, and the nodes that each can fence.
+"""Keeps the fence devices current: their configuration, their agents' metadata, and their lists of targets.
 
 The configuration is queried again whenever the cib reports a change that may affect fencing. Only one query is pending
 at a time. Changes that arrive meanwhile cause one more.
@@ -20,9 +20,9 @@ from ha.stonith.core.sbd_reports import SbdReports
 from ha.stonith.core.watchdogs import Watchdogs
 from ha.stonith.model.change import may_concern
 from ha.stonith.model.configuration import Configuration, ConfigurationError, parse_configuration
-from ha.stonith.model.device import FENCE_WATCHDOG, AgentCapabilities, Device, parse_host_list, split_outlets
+from ha.stonith.model.device import Device, parse_host_list
 from ha.stonith.model.execution import FenceMetadata, ReadFenceMetadata
-from ha.stonith.msg import FenceAction
+from ha.stonith.model.fence_devices import FenceDevices
 
 CIB = Local("cib")
 QUERY_RETRY_MS = 1_000
@@ -36,28 +36,22 @@ VERSION_WAIT_MS = 2_000
 """After this time an unfencing uses the devices that this node knows, because a slow cib must not keep it out."""
 VERSION_POLL_MS = 25
 """The cib does not report the new epoch of an election, which changes no section, so it is asked."""
-UNREADABLE = AgentCapabilities(known=False)
-NO_REMOTE_WATCHDOG = "stonith-watchdog-timeout does not apply to a remote node, which needs a fence device"
-"""pacemaker-remoted does not report whether a watchdog would reset its host."""
 
 
-class Registry:
+class Registry(FenceDevices):
     def __init__(
         self, outbox: Outbox, watchdogs: Watchdogs, sbd: SbdReports, unix_ms: Callable[[], int] = lambda: 0,
         node: str = "",
     ) -> None:  # fmt: skip
+        super().__init__(Configuration(), watchdogs.wait_ms, sbd)
         self._node = node
         self._outbox = outbox
         self._unix_ms = unix_ms
         self.sbd = sbd
         self.watchdogs = watchdogs
-        self.configuration = Configuration()
         self.known = False
         """True once a configuration has been read."""
-        self.lists: dict[str, frozenset[str]] = {}
-        """For each device that has answered the action `list`: the names that it printed."""
         self._listed_at: dict[str, Instant] = {}
-        self._metadata: dict[str, AgentCapabilities] = {}
         self._reading: dict[str, Instant] = {}
         """The agents whose metadata is being read, each with the time at which that began."""
         self._serial = 0
@@ -173,14 +167,9 @@ class Registry:
 
     def on_metadata(self, agent: str, found: FenceMetadata) -> None:
         self._reading.pop(agent, None)
+        self.store_metadata(agent, found)
         if found.reason:
-            self._metadata[agent] = UNREADABLE
             self._outbox.log("warning", f"fence agent {agent}: {found.reason}")
-            return
-        self._metadata[agent] = AgentCapabilities(
-            frozenset(found.parameters), frozenset(found.actions), known=True, unfences=found.unfences,
-            on_target=found.on_target,
-        )  # fmt: skip
 
     @property
     def is_reading(self) -> bool:
@@ -194,33 +183,7 @@ class Registry:
         began = self._reading.get(agent)
         return 0 if began is None else max(0, began + METADATA_WAIT_MS - self._outbox.now)
 
-    def metadata(self, agent: str) -> AgentCapabilities:
-        """Return the agent's metadata. Its field `known` is False if it has not been or cannot be read."""
-        return self._metadata.get(agent, UNREADABLE)
-
     # Devices and their targets ---------------------------------------------------------------------------------------
-
-    def device(self, device_id: str) -> Device | None:
-        watchdog = self.configuration.watchdog
-        return watchdog if device_id == watchdog.id else self.configuration.devices.get(device_id)
-
-    def objection(self, device_id: str, target: str, action: str) -> str:
-        """Return why a success of the device would not mean that the target is down, or "" if it would."""
-        if device_id == self.configuration.watchdog.id and target in self.configuration.remote_nodes:
-            return NO_REMOTE_WATCHDOG
-        return self.sbd.objection(self.device(device_id), target, action)
-
-    def self_fencing_ms(self, device_id: str, target: str) -> int:
-        """Return the time that the target's watchdog needs to reset it after its loss.
-
-        Return 0 if `device_id` is not the watchdog device, or if that does not cover the target.
-        """
-        watchdog = self.configuration.watchdog
-        if device_id != watchdog.id or not self.configuration.options.watchdog_wait_ms:
-            return 0
-        if target in self.configuration.remote_nodes:
-            return 0  # a report under this name is from its time as a cluster node
-        return self.watchdogs.wait_ms(target) if not watchdog.host_list or target in watchdog.host_list else 0
 
     def armed(self) -> dict[str, int]:
         """Return the nodes that can be fenced by their watchdogs, each with the wait in milliseconds."""
@@ -247,86 +210,8 @@ class Registry:
             self.lists[device.id] = parse_host_list(output)
             self._listed_at[device.id] = self._outbox.now
 
-    def _is_for_another(self, device: Device, target: str) -> bool:
-        """Return True if the device's fixed outlet has another node's name, and the target has such a device itself.
-
-        Its list may well have the target, but fencing with it would switch off that other node, and report success.
-        Names can be wrong, so they only decide between two devices that neither levels nor constraints tell apart.
-        """
-        owners = self._owners(device)
-        if not owners or target in owners or self.configuration.levels_of(target):
-            return False
-        users = self.users(device, target)
-        return any(
-            target in self._owners(other) and users <= self.users(other, target)
-            for other in self.configuration.devices.values()
-        )
-
-    def _owners(self, device: Device) -> set[str]:
-        """Return the nodes after which the device's fixed outlets are named."""
-        fixed = device.fixed_outlet(self.metadata(device.agent))
-        return {outlet for outlet in split_outlets(fixed) if outlet in self.configuration.targets} if fixed else set()
-
-    def users(self, device: Device, target: str) -> set[str]:
-        """Return the other cluster nodes that may use the device against the target."""
-        nodes = (node for node in self.configuration.targets if node not in self.configuration.remote_nodes)
-        return {node for node in nodes if node != target and device.may_run_on(node)}
-
-    def reach(self, device: Device, target: str) -> bool | None:
-        """Return True if the device can fence the target, False if it cannot, and None if only the device knows."""
-        match device.host_check(self.metadata(device.agent)):
-            case "none":
-                return True
-            case "static-list":
-                return target in device.host_list
-            case _ if self._is_for_another(device, target):
-                return False
-            case "dynamic-list":
-                return self.has_listed(device, target) or None
-            case _:
-                return None
-
-    def has_listed(self, device: Device, target: str) -> bool:
-        return device.is_in_list(target, self.lists.get(device.id, ())) and not self._is_for_another(device, target)
-
     def has_just_listed(self, device: Device, target: str) -> bool:
         return self.has_listed(device, target) and self._outbox.now - self._listed_at[device.id] <= LIST_VALID_MS
-
-    def check_actions(self, device: Device, target: str, action: FenceAction) -> tuple[str, ...]:
-        """Return the agent's actions by which `host_checks` finds out whether the device has the target.
-
-        A device that ignores the target's name needs none if a fencing level names both it and this very target. Any
-        other device needs none for "on", which then switches no wrong machine and counts as no fencing.
-        """
-        metadata = self.metadata(device.agent)
-        if device.must_list(metadata):
-            is_known = any(level.target == target and device.id in level.devices for level in self.configuration.levels)
-        else:
-            is_known = action == "on" or device.agent == FENCE_WATCHDOG
-        return () if is_known else device.check_actions(metadata)
-
-    def longest_wait_ms(self, device: Device, target: str, action: FenceAction, timeout_ms: int) -> int:
-        """Return how long the host check and the delay may hold up a call whose own timeout is `timeout_ms`."""
-        check_ms = sum(device.timeout_ms(each, timeout_ms) for each in self.check_actions(device, target, action))
-        return check_ms + device.longest_delay_ms(target)
-
-    def delays_differ(self, first: str, second: str) -> bool:
-        """Return True if the devices' fixed delays favour one of two nodes in a fence race."""
-        return self._fixed_delay_ms(first) != self._fixed_delay_ms(second)
-
-    def _fixed_delay_ms(self, target: str) -> int:
-        """Return the longest fixed delay that any of the target's devices has for it."""
-        return max((device.fixed_delay_ms(target) for device in self.devices_for(target)), default=0)
-
-    def devices_for(self, target: str, action: FenceAction = "reboot") -> list[Device]:
-        """Return the devices to try for the target: those known to reach it, then those that may, each sorted by id.
-
-        The target's own watchdog comes last, and is left out for "on".
-        """
-        found = [(self.reach(device, target), device) for device in self.configuration.devices.values()]
-        devices = [device for sure in (True, None) for reach, device in found if reach is sure]
-        watchdog = self.configuration.watchdog
-        return [*devices, watchdog] if action != "on" and self.self_fencing_ms(watchdog.id, target) else devices
 
 
 def _change(device_id: str, former: dict[str, Device], fresh: dict[str, Device]) -> str:

@@ -10,7 +10,7 @@ from msgspec import Struct
 from ha.ccm.msg import ViewId
 from ha.cib.msg import Version
 from ha.lib.machine import Client, Instant, Local, Outbox
-from ha.stonith.core.plan import Plan
+from ha.stonith.model.plan import Plan
 from ha.stonith.msg import FenceAction, Fenced, FenceEvent, RemoteTarget, RunDevice
 
 MAX_NAME_LENGTH = 256

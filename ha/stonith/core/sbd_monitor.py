@@ -14,11 +14,11 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ha.lib.machine import Execute, Outbox
-from ha.stonith.core.plan import sbd_devices_for
 from ha.stonith.core.registry import Registry
 from ha.stonith.core.sbd_slot_reader import SlotReader
 from ha.stonith.model.device import Device
 from ha.stonith.model.execution import KeepFenceRecord
+from ha.stonith.model.plan import sbd_devices_for
 from ha.stonith.model.records import SBD_SEEN, decode, encode
 from ha.stonith.model.sbd import FindSbdWatchers, SbdWatchers, SeenWatchers, disks_of, remedy, sbd_devices
 from ha.stonith.model.sbd_lease import SbdSetup

@@ -28,11 +28,12 @@ from ha.stonith.core.cluster import CRMD, EVERY_STONITHD
 from ha.stonith.model.device import Device
 from ha.stonith.model.records import SBD, KnownSbdReports, RecordError, decode, encode
 from ha.stonith.model.sbd import uses_sbd
-from ha.stonith.model.sbd_slot import SlotMistake, find_mistake, writes_to
+from ha.stonith.model.sbd_coverage import SbdCoverage
+from ha.stonith.model.sbd_slot import writes_to
 from ha.stonith.msg import SbdReport, SbdSlot, SbdState, SbdStatus, SelfFencers
 
 
-class SbdReports:
+class SbdReports(SbdCoverage):
     def __init__(self, outbox: Outbox, node: str) -> None:
         self._outbox = outbox
         self._node = node
@@ -67,18 +68,6 @@ class SbdReports:
     def slots(self) -> dict[str, SbdSlot]:
         return {each.node: SbdSlot(each.slot, each.node in self._members) for each in self._sorted() if each.slot}
 
-    def slot_mistake(self, device: Device, target: str) -> SlotMistake | None:
-        """Return why the device's message would miss the target's sbd, or would reset another member.
-
-        The slot of another absent node is ignored, because that node may have been corrected, renamed or removed.
-        """
-        slots = {
-            node: slot.name
-            for node, slot in self.slots().items()
-            if (node == target or slot.is_member) and self.state(device, node) != "missing"
-        }
-        return find_mistake(device, target, slots)
-
     def confirms_slot(self, device: Device, node: str) -> bool:
         """Return True if the device uses sbd, and writes to the slot that the node has reported."""
         slot = self.slots().get(node)
@@ -90,15 +79,6 @@ class SbdReports:
         if report is not None and (report.slot or report.slot_failure):
             return report.slot_failure
         return "no slot has been reported, and releases before 0.5.0 report none"
-
-    def objection(self, device: Device | None, target: str, action: str) -> str:
-        """Return why the device's success would not mean that the target is down, or "" if it would."""
-        if device is None or action == "on" or not uses_sbd(device):
-            return ""
-        if self.state(device, target) == "missing":
-            return f"{target} has reported that no sbd daemon watches the disk, so nothing would reset it"
-        mistake = self.slot_mistake(device, target)
-        return mistake.reason if mistake else ""
 
     def warn_if_unknown(self, device: Device | None, target: str, action: str) -> None:
         if device is None or action == "on" or not uses_sbd(device):

@@ -9,11 +9,12 @@ import struct
 
 import pytest
 
-from ha.apphbd.daemon import check_watchdog, choose_settings
+from ha.apphbd.daemon import choose_settings
 from ha.apphbd.io import in_force, sysfs
 from ha.apphbd.io import watchdog as adapter
 from ha.apphbd.io.settings import WATCHDOG_VARIABLE
 from ha.apphbd.io.watchdog import Watchdog, WatchdogError, read_request
+from ha.apphbd.io.watchdog_check import check_watchdog
 from ha.apphbd.model import PLAYGROUND_MARKER, Settings
 from ha.config.watchdog_findings import watchdog_concerns
 from ha.lib.directives import ConfigError

@@ -12,7 +12,6 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from ha.haresources.core.machine import HaresourcesMachine, build
-from ha.haresources.core.settings import Settings
 from ha.haresources.model.execution import (
     MISSING,
     FenceDevice,
@@ -23,6 +22,7 @@ from ha.haresources.model.execution import (
     SettleScripts,
 )
 from ha.haresources.model.haresources import parse
+from ha.haresources.model.settings import Settings
 from ha.haresources.msg import Answer, ConfirmDead, GoStandby, Message, TakeOver, What
 from ha.heartbeat.msg import Announce, Announced, NodeState, NodeStatus, NothingRuns
 from ha.lib.machine import (

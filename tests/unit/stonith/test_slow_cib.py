@@ -4,11 +4,12 @@
 from ha.cib.msg import Answer
 from ha.lib.machine import Arm, Outbox, Send
 from ha.stonith.core.registry import Registry
+from ha.stonith.core.watchdogs import Watchdogs
 
 
 def test_a_repeated_query_backs_off_and_the_first_answer_still_counts():
     outbox = Outbox()
-    registry = Registry(outbox, None, None)
+    registry = Registry(outbox, Watchdogs(outbox, "n1"), None)
     registry.query()
     for _ in range(5):
         registry.on_query_timeout()

@@ -19,8 +19,8 @@ from collections.abc import Collection
 
 from msgspec import Struct
 
-from ha.stonith.core.registry import Registry
 from ha.stonith.model.device import FENCE_WATCHDOG, OFF_ACTIONS, Device
+from ha.stonith.model.fence_devices import FenceDevices
 from ha.stonith.model.power_off import ends_machine
 from ha.stonith.model.sbd import sbd_devices
 from ha.stonith.msg import FenceAction
@@ -35,7 +35,7 @@ class Plan(Struct, frozen=True):
     """The devices that the topology names but that are not configured."""
 
 
-def make_plan(registry: Registry, target: str, action: FenceAction, *, is_running: bool = False) -> Plan:
+def make_plan(registry: FenceDevices, target: str, action: FenceAction, *, is_running: bool = False) -> Plan:
     """Return the levels to try for this action on `target`.
 
     A level is left out if one of its devices cannot fence it.
@@ -61,20 +61,20 @@ def make_plan(registry: Registry, target: str, action: FenceAction, *, is_runnin
     return Plan(tuple(levels), tuple(missing))
 
 
-def sbd_devices_for(registry: Registry, target: str) -> list[Device]:
+def sbd_devices_for(registry: FenceDevices, target: str) -> list[Device]:
     """Return the devices that may be tried for the target and need an sbd daemon there."""
     planned = {name for level in make_plan(registry, target, "reboot").levels for name, _, _ in level}
     return [device for device in sbd_devices(registry.configuration) if device.id in planned]
 
 
-def fencing_ends_machine(registry: Registry, target: str) -> bool:
+def fencing_ends_machine(registry: FenceDevices, target: str) -> bool:
     """Return True if no level can fence the target and leave it running. That includes having no level."""
     levels = make_plan(registry, target, "reboot").levels
     devices = ([device for name, _, _ in level if (device := registry.device(name)) is not None] for level in levels)
     return all(ends_machine([(each, registry.metadata(each.agent)) for each in level]) for level in devices)
 
 
-def _steps(registry: Registry, devices: list[Device], action: FenceAction) -> tuple[Step, ...]:
+def _steps(registry: FenceDevices, devices: list[Device], action: FenceAction) -> tuple[Step, ...]:
     """Return the steps of one level. A reboot begins with "off" unless a single device can do it."""
     if action != "reboot" or (len(devices) == 1 and _can_reboot(registry, devices[0])):
         return tuple((device.id, action, True) for device in devices)
@@ -83,29 +83,29 @@ def _steps(registry: Registry, devices: list[Device], action: FenceAction) -> tu
     return (*off, *((device.id, "on", False) for device in switches))
 
 
-def _is_switched_on_again(registry: Registry, device: Device) -> bool:
+def _is_switched_on_again(registry: FenceDevices, device: Device) -> bool:
     stays_off = device.agent == FENCE_WATCHDOG or device.action_name("reboot") in OFF_ACTIONS
     return not (stays_off or _needs_unfencing(registry, device)) and _offers(registry, device, "on")
 
 
-def _needs_unfencing(registry: Registry, device: Device) -> bool:
+def _needs_unfencing(registry: FenceDevices, device: Device) -> bool:
     return device.needs_unfencing(registry.metadata(device.agent))
 
 
-def _can_reboot(registry: Registry, device: Device) -> bool:
+def _can_reboot(registry: FenceDevices, device: Device) -> bool:
     if _needs_unfencing(registry, device) and device.action_name("reboot") == "reboot":
         return False  # its reboot would unfence the target
     return _offers(registry, device, "reboot")
 
 
-def _offers(registry: Registry, device: Device, action: str) -> bool:
+def _offers(registry: FenceDevices, device: Device, action: str) -> bool:
     """Return False if the agent's metadata lacks the action, and the device has no other name for it."""
     metadata = registry.metadata(device.agent)
     return not metadata.known or action in metadata.actions or device.action_name(action) != action
 
 
 def executors(
-    registry: Registry, device_id: str, target: str, action: FenceAction, node: str, members: tuple[str, ...],
+    registry: FenceDevices, device_id: str, target: str, action: FenceAction, node: str, members: tuple[str, ...],
     started_on: Collection[str] = (),
 ) -> list[str]:  # fmt: skip
     """Return the nodes that may execute a step, in the order in which they are asked.
@@ -124,13 +124,13 @@ def executors(
     return others + ([target] if may_execute_own(target, action, members) and target in usable else [])
 
 
-def step_timeout_ms(registry: Registry, device_id: str, action: FenceAction, request_timeout_ms: int) -> int:
+def step_timeout_ms(registry: FenceDevices, device_id: str, action: FenceAction, request_timeout_ms: int) -> int:
     """Return the timeout of the agent's call: the device's own for this action, or else that of the request."""
     device = registry.device(device_id)
     return device.timeout_ms(action, request_timeout_ms) if device else request_timeout_ms
 
 
-def attempt_limit_ms(registry: Registry, device_id: str, target: str, action: FenceAction, timeout_ms: int) -> int:
+def attempt_limit_ms(registry: FenceDevices, device_id: str, target: str, action: FenceAction, timeout_ms: int) -> int:
     """Return the longest time that one node needs for a step: its host check, its delay and `timeout_ms`."""
     device = registry.device(device_id)
     return timeout_ms + (registry.longest_wait_ms(device, target, action, timeout_ms) if device else 0)
