@@ -12,6 +12,7 @@ import sys
 from pathlib import Path
 from typing import Literal
 
+from ha.lib import proc
 from ha.lib.errors import Error
 from ha.lib.saved_text import ConfigError, decoded
 
@@ -26,7 +27,7 @@ COMMANDS_ANCHOR = "/usr/lib/ha-commands"
 # A unix socket's path must fit sun_path (108 bytes with the NUL, unix(7)); the longest name below the root is
 # /run/heartbeat/.heartbeat.sock.4194304 with 38.
 MAX_ROOT_LENGTH = 64
-KERNEL_BOOT_ID = "/proc/sys/kernel/random/boot_id"
+KERNEL_BOOT_ID = proc.PROC / "sys/kernel/random/boot_id"
 
 
 class RootError(Error, ValueError):
@@ -206,8 +207,7 @@ def _read_name(path: str) -> str:
 
 def kernel_boot_id() -> str:
     """Return the kernel's boot id. Process ids and CLOCK_BOOTTIME are valid only within one boot. Source: random(4)."""
-    with open(KERNEL_BOOT_ID, encoding="ascii") as file:
-        return file.read().strip()
+    return proc.read_text(KERNEL_BOOT_ID)
 
 
 def shipped(name: str) -> Path:

@@ -3,14 +3,13 @@
 
 from __future__ import annotations
 
-import os
-import re
 from collections.abc import Callable
 from concurrent.futures import Future
 from threading import Thread
 from typing import TypeVar
 
 from ha.drill.model import is_below
+from ha.lib import proc
 
 TIMEOUT_S = 10
 _OF_THE_SYSTEM = ("/proc", "/sys", "/dev", "/run", "/snap", "/var/lib/docker", "/var/lib/containers")
@@ -27,7 +26,7 @@ class FileSystems:
 
     def __init__(self, timeout_s: float = TIMEOUT_S) -> None:
         self._timeout_s = timeout_s
-        self._points = sorted(set(mount_points()), key=len, reverse=True)
+        self._points = sorted(set(map(proc.as_text, mount_points())), key=len, reverse=True)
         self._silent: set[str] = set()
 
     def with_data(self) -> tuple[str, ...]:
@@ -35,7 +34,7 @@ class FileSystems:
         return tuple(each for each in self._points if each != "/" and not is_below(each, _OF_THE_SYSTEM))
 
     def mount_of(self, path: str) -> str:
-        return next((each for each in self._points if is_below(path, [each])), "/")
+        return next((each for each in self._points if is_below(proc.as_text(path), [each])), "/")
 
     def read(self, path: str, reader: Callable[[], T]) -> T:
         """Return the result of `reader`, which reads this path. Raises Silent, and then leaves a thread behind."""
@@ -61,12 +60,5 @@ class FileSystems:
 
 
 def mount_points() -> list[str]:
-    """Return the mount points of this process, without touching them. Source: proc(5), mountinfo."""
-    with open("/proc/self/mountinfo", "rb") as file:
-        fields = [line.split(b" ")[4] for line in file]
-    return [printable(re.sub(rb"\\([0-7]{3})", lambda code: bytes([int(code[1], 8)]), each)) for each in fields]
-
-
-def printable(path: str | bytes) -> str:
-    """Return a file's name with escapes for the bytes that are not UTF-8, which JSON cannot hold."""
-    return os.fsencode(path).decode(errors="backslashreplace")
+    """Return the exact paths of this process's mount points, without touching them."""
+    return [each.point for each in proc.Process().mounts()]

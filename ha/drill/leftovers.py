@@ -17,8 +17,8 @@ import os
 import signal
 import time
 from collections.abc import Iterator
-from pathlib import Path
 
+from ha.lib import proc
 from ha.runner.process import KILL_WAIT_MS, PR_SET_CHILD_SUBREAPER
 
 POLL_S = 0.01
@@ -42,5 +42,7 @@ def without_leftovers() -> Iterator[None]:
 
 def _children() -> list[int]:
     """Return the children of the main thread, or none if the kernel does not list them."""
-    path = Path(f"/proc/self/task/{os.getpid()}/children")
-    return [int(each) for each in path.read_text().split()] if path.exists() else []
+    try:
+        return proc.Process().thread(os.getpid()).numbers("children")
+    except FileNotFoundError:
+        return []

@@ -14,9 +14,10 @@ from collections.abc import Collection, Iterator, Mapping
 
 from msgspec.structs import replace
 
-from ha.drill.file_systems import FileSystems, Silent, printable
+from ha.drill.file_systems import FileSystems, Silent
 from ha.drill.model import PROGRAM_NAME, Place, is_below
 from ha.lib.masking import STORED, mask
+from ha.lib.proc import as_text
 
 MAX_PATHS_IN_VALUE = 16
 _PATH = re.compile(r"""(?:^|[\s,;="'])(/[^\s,;"'/][^\s,;"']*)""")
@@ -71,12 +72,12 @@ class Places:
         try:
             mode = os.stat(real).st_mode
         except (FileNotFoundError, NotADirectoryError):
-            return Place(path, "missing", printable(real)), 0
+            return Place(path, "missing", as_text(real)), 0
         except PermissionError:  # NFS squashes root, and the service's own user may have access
             mode = stat.S_IFREG
         except OSError:
             return Place(path, "silent" if len(path) < 256 else "missing"), 0
-        place = Place(path, "present", printable(real), self._file_systems.mount_of(real))
+        place = Place(path, "present", as_text(real), self._file_systems.mount_of(real))
         if stat.S_ISREG(mode):
             place = replace(place, kind="program" if mode & 0o111 else "file")
         elif stat.S_ISBLK(mode) or stat.S_ISCHR(mode):
@@ -95,8 +96,8 @@ class Places:
             return link
         # udev has no link for a file system that another node has created since this one read the disk.
         findfs = shutil.which("findfs", path=self._search_path)
-        done = findfs and subprocess.run([findfs, path], capture_output=True, text=True, check=False)
-        return done.stdout.strip() if done and done.returncode == 0 else None
+        done = findfs and subprocess.run([findfs, path], capture_output=True, check=False)
+        return os.fsdecode(done.stdout.strip()) if done and done.returncode == 0 else None
 
 
 def real_mount(point: str) -> str:

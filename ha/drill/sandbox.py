@@ -30,6 +30,7 @@ import msgspec
 from ha.drill.file_systems import mount_points
 from ha.drill.model import is_below
 from ha.drill.places import real_mount
+from ha.lib import proc
 from ha.root import Root
 from ha.runner.model import End, Job
 from ha.runner.process import KILL_WAIT_MS, call
@@ -98,7 +99,7 @@ def _run_inside(root: Root, job: Job, isolation: Isolation, pipe: int) -> NoRetu
             _enter(root, isolation)
             result: End | str = call(job)
         except OSError as error:
-            result = f"{error.filename or 'setting up its namespaces'}: {error.strerror}"
+            result = proc.as_text(f"{error.filename or 'setting up its namespaces'}: {error.strerror}")
         with open(pipe, "wb") as file:
             file.write(msgspec.msgpack.encode(result))
     finally:
@@ -114,9 +115,9 @@ def _enter(root: Root, isolation: Isolation) -> None:
             os._exit(0)
         _libc.prctl(_SET_PARENT_DEATH_SIGNAL, signal.SIGKILL, 0, 0, 0)
     _checked("mount", _libc.mount(None, b"/", None, ctypes.c_ulong(_RECURSIVE_SLAVE), None))
-    hidden = [real_mount(each) for each in isolation.hidden_mounts]
+    hidden = [proc.as_text(real_mount(each)) for each in isolation.hidden_mounts]
     for point in reversed(mount_points() if hidden else ()):
-        if is_below(point, hidden) and point != "/" and point in mount_points():
+        if is_below(proc.as_text(point), hidden) and point != "/" and point in mount_points():
             _checked(f"unmounting {point}", _libc.umount2(os.fsencode(point), _DETACH))
     if isolation.is_offline:
         with socket.socket() as any_socket:
@@ -136,8 +137,8 @@ def _seal(root: Root) -> None:
     for folder in (SCRATCH, "/run/lock", root.agents_dir):
         os.makedirs(folder, exist_ok=True)
     os.chmod(SCRATCH, 0o1777)
-    with open("/proc/sys/kernel/cap_last_cap", encoding="ascii") as file:
-        dropped = set(range(int(file.read()) + 1)) - _KEPT_CAPABILITIES
+    last = int(proc.read(proc.PROC / "sys/kernel/cap_last_cap"))
+    dropped = set(range(last + 1)) - _KEPT_CAPABILITIES
     for capability in dropped:
         _checked("dropping capabilities", _libc.prctl(_DROP_CAPABILITY, capability, 0, 0, 0))
 

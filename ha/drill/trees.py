@@ -14,10 +14,11 @@ import os
 import stat
 from collections.abc import Iterator
 
-from ha.drill.file_systems import FileSystems, Silent, printable
+from ha.drill.file_systems import FileSystems, Silent
 from ha.drill.model import Tree, is_below
 from ha.drill.places import real_mount
 from ha.heartbeat.io.config import load_authkeys
+from ha.lib.proc import as_text
 from ha.root import Root, layer_in_use
 
 MAX_FILES = 5_000
@@ -56,7 +57,7 @@ def read_tree(file_systems: FileSystems, top: str, mounts: tuple[str, ...], key:
     except _TooLarge:
         return Tree(failure=f"it has more than {MAX_FILES} files or {MAX_BYTES >> 20} MiB")
     except OSError as error:
-        return Tree(failure=f"{printable(error.filename or top)}: {error.strerror}")
+        return Tree(failure=f"{as_text(error.filename or top)}: {error.strerror}")
 
 
 class _Walk:
@@ -71,17 +72,17 @@ class _Walk:
         if self._files > MAX_FILES:
             raise _TooLarge
         if is_below(path, self._mounts) or is_below(os.path.realpath(path), self._mounts):
-            yield printable(path), "supplied"
+            yield as_text(path), "supplied"
         elif os.path.isfile(path):
-            yield printable(path), self._of_file(path)
+            yield as_text(path), self._of_file(path)
         elif os.path.islink(path) and not (is_top and os.path.isdir(path)):
-            yield printable(path), self._keyed(b"link " + os.fsencode(os.readlink(path))).hexdigest()[:_DIGEST_LENGTH]
+            yield as_text(path), self._keyed(b"link " + os.fsencode(os.readlink(path))).hexdigest()[:_DIGEST_LENGTH]
         elif os.path.isdir(path):
-            yield printable(path), "folder"
+            yield as_text(path), "folder"
             for name in sorted(os.listdir(path)):
                 yield from self.digests(os.path.join(path, name))
         elif os.path.exists(path):
-            yield printable(path), "special"
+            yield as_text(path), "special"
 
     def _of_file(self, path: str) -> str:
         with open(path, "rb", opener=lambda name, flags: os.open(name, flags | os.O_NONBLOCK)) as file:

@@ -48,6 +48,7 @@ class Journal:
         self, level: Level, text: str, now: Instant, event: LogEvent | None = None, *, is_in_journal: bool = False
     ) -> None:
         """Queue a line. `is_in_journal`: the caller has written it to systemd's journal, so logd must not."""
+        text = text.encode(errors="backslashreplace").decode()  # it may name a path that is not UTF-8
         record = Record(
             at_ms=time.time_ns() // 1_000_000,
             boot_ms=now,

@@ -9,6 +9,7 @@
     machine             the interface of a pure core: its events and its effects
     masking             the one rule for what is secret, and the function that masks it
     network_interfaces  this machine's interfaces and addresses
+    proc                the one reader of /proc, which takes any bytes
     reachability        finds what can be reached in a graph
     recording           the format in which a core's events and effects are recorded
     saved_text          decodes text files as people save them

@@ -11,9 +11,8 @@ import signal
 import subprocess
 import sys
 import uuid
-from pathlib import Path
 
-from ha.lib import system_calls
+from ha.lib import proc, system_calls
 from ha.playground.layout import Layout
 from ha.rmd.io.leftovers import shared_memory_files
 from ha.root import Root
@@ -25,13 +24,11 @@ MAX_SWEEPS = 100
 def parents() -> dict[int, int]:
     """Return the parent pid of every process on the machine, by pid. Zombies are left out."""
     found: dict[int, int] = {}
-    for entry in os.listdir("/proc"):
-        if not entry.isdigit():
-            continue
+    for pid in proc.pids():
         with contextlib.suppress(OSError):
-            state, parent = Path(f"/proc/{entry}/stat").read_text().rpartition(")")[2].split()[:2]
-            if state not in "ZX":
-                found[int(entry)] = int(parent)
+            stat = proc.Process(pid).stat()
+            if not stat.has_exited:
+                found[pid] = stat.parent
     return found
 
 

@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-from ha.lib import whole_file
+from ha.lib import proc, whole_file
 from ha.lib.errors import Error
 from ha.postgresql.positions import Position, parse_history, parse_lsn
 from ha.postgresql.settings import SAFE_VALUES, Setting, Settings, forced_options
@@ -169,9 +169,12 @@ class Server:
     def pid(self) -> int | None:
         """Return the pid of the running server. After a crash, another process may have the pid of its pid file."""
         pid = self.read(self.pid_file).partition("\n")[0]
-        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-            if pid.isdecimal() and os.readlink(f"/proc/{pid}/cwd") == str(self.data):
-                return int(pid) if Path(f"/proc/{pid}/comm").read_text().strip() == "postgres" else None
+        if not pid.isdecimal():
+            return None
+        process = proc.Process(int(pid))
+        with contextlib.suppress(*proc.GONE):
+            if os.readlink(process.path("cwd")) == str(self.data):
+                return int(pid) if process.name() == "postgres" else None
         return None
 
     def _spawn(self, program: str, *arguments: str | Path, script: str = "") -> subprocess.Popen[str]:

@@ -48,7 +48,10 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
     owner: tuple[int, int] | None = None
     """The (uid, gid) that the agent runs as, without supplementary groups. None keeps the runner's."""
     cgroup: str = ""
-    """The directory of the control group for the agent and all its descendants, or "" for none."""
+    """The directory of the control group for the agent and all its descendants, or "" for none.
+
+    It has passed `ha.lib.proc.escaped`, because the spool holds only UTF-8.
+    """
     reuse_runner: bool = False
     """The agent is not meant to leave a process behind. If it leaves none, its runner takes another job."""
     own_session: bool = False

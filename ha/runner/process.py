@@ -31,14 +31,13 @@ from typing import Any, NoReturn
 import setproctitle
 from msgspec import Struct
 
-from ha.lib import system_calls
+from ha.lib import proc, system_calls
 from ha.runner.gate import GATE, can_pass_gate
 from ha.runner.model import End, Fate, Holder, Job
 from ha.runner.spool import Spool
 
 FIRST_INHERITED_DESCRIPTOR = 3
 READ_BYTES = 65_536
-MAX_STAT_BYTES = 4_096
 MAX_LAST_READS = 16
 """The number of reads from a pipe after the agent has exited. A background child could keep writing for ever."""
 MAX_POLL_MS = 2**31 - 1
@@ -98,8 +97,8 @@ def boottime_ms() -> int:
 
 def start_ticks(pid: int) -> int | None:
     """Return the start time of a process in clock ticks since boot (proc(5)), or None if it does not exist."""
-    fields = _stat(pid)
-    return int(fields[19]) if fields else None
+    stat = _stat(pid)
+    return stat.start_ticks if stat else None
 
 
 def has_ended(pidfd: int) -> bool:
@@ -109,19 +108,12 @@ def has_ended(pidfd: int) -> bool:
     return bool(poll.poll(0))
 
 
-def _stat(pid: int | str) -> list[bytes]:
-    """Return the fields of /proc/PID/stat from the third (the state) on, or [] if the process does not exist."""
+def _stat(pid: int) -> proc.Stat | None:
+    """Return None if the process does not exist."""
     try:
-        descriptor = os.open(f"/proc/{pid}/stat", os.O_RDONLY | os.O_CLOEXEC)
-    except FileNotFoundError:
-        return []
-    try:
-        # The second field, the command in parentheses, may itself hold blanks and parentheses.
-        return os.read(descriptor, MAX_STAT_BYTES).rpartition(b")")[2].split()
-    except ProcessLookupError:
-        return []
-    finally:
-        os.close(descriptor)
+        return proc.Process(pid).stat()
+    except proc.GONE:
+        return None
 
 
 def kill_session(leader: Holder) -> None:
@@ -134,11 +126,11 @@ def kill_session(leader: Holder) -> None:
         kill_session(leader.agent)
     if start_ticks(leader.pid) not in (None, leader.start_ticks):
         return
-    for entry in os.listdir("/proc"):
-        fields = _stat(entry) if entry.isdigit() else []
-        if fields and int(fields[3]) == leader.pid and int(fields[19]) >= leader.start_ticks:
+    for pid in proc.pids():
+        stat = _stat(pid)
+        if stat and stat.session == leader.pid and stat.start_ticks >= leader.start_ticks:
             with contextlib.suppress(ProcessLookupError):
-                os.kill(int(entry), signal.SIGKILL)
+                os.kill(pid, signal.SIGKILL)
 
 
 def drop_oom_protection() -> None:
@@ -148,7 +140,7 @@ def drop_oom_protection() -> None:
     killed first.
     """
     with contextlib.suppress(OSError):
-        descriptor = os.open("/proc/self/oom_score_adj", os.O_WRONLY | os.O_CLOEXEC)
+        descriptor = os.open(proc.Process().path("oom_score_adj"), os.O_WRONLY | os.O_CLOEXEC)
         try:
             os.write(descriptor, b"0")
         finally:
@@ -270,7 +262,7 @@ def _join(cgroup: str, pid: int) -> None:
     A failure is logged, and the agent still runs.
     """
     try:
-        descriptor = os.open(f"{cgroup}/cgroup.procs", os.O_WRONLY | os.O_CLOEXEC)
+        descriptor = os.open(f"{proc.unescaped(cgroup)}/cgroup.procs", os.O_WRONLY | os.O_CLOEXEC)
         try:
             os.write(descriptor, b"%d" % pid)
         finally:

@@ -24,6 +24,7 @@ from urllib.parse import quote, unquote
 import msgspec
 from msgspec.msgpack import Decoder
 
+from ha.lib import proc
 from ha.root import kernel_boot_id
 from ha.runner.model import MAX_JOB_BYTES, MAX_RESULT_BYTES, End, Holder, Job
 
@@ -139,7 +140,7 @@ class Spool:
             job_id, _, suffix = path.name.rpartition(".")
             writer = path.name.rpartition("-")[2]
             if path.name.startswith(".") or suffix.startswith("claim-"):
-                is_leftover = not Path(f"/proc/{writer}").exists()
+                is_leftover = not (writer.isdecimal() and proc.Process(int(writer)).exists())
             else:
                 is_leftover = suffix in ("claim", "result") and job_id not in known
             if is_leftover:

@@ -32,6 +32,7 @@ from setproctitle import setproctitle
 
 from ha.client.source import xml_input
 from ha.ipc.credentials import peer_of
+from ha.lib import proc
 from ha.toolsd import caller
 from ha.toolsd.caller import ProcessProfile, Refused
 
@@ -127,7 +128,7 @@ def _forget_call() -> None:
 
 def _holdings() -> tuple[int, int]:
     """Return the numbers of open descriptors and of threads."""
-    return len(os.listdir("/proc/self/fd")), threading.active_count()
+    return len(proc.Process().descriptors()), threading.active_count()
 
 
 def _peak_kib() -> int:

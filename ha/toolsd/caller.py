@@ -28,6 +28,7 @@ from setproctitle import setproctitle
 from ha.cli import entry
 from ha.cli.utf8 import use_utf8_streams
 from ha.ipc.credentials import Peer
+from ha.lib import proc
 from ha.toolsd.calls import FOR_AGENTS, is_served
 from ha.toolsd.request import GO, MAX_REQUEST_BYTES, NUMBER_BYTES, RequestError, number, read_number, unpack
 
@@ -83,34 +84,23 @@ class ProcessProfile:
 
     def __init__(self, pid: int) -> None:
         """Read the values of process `pid`. Raises OSError."""
-        with open(f"/proc/{pid}/status", encoding="utf-8") as file:
-            status = dict(line.split(":", 1) for line in file)
+        process = proc.Process(pid)
+        status = process.status()
+        seen = [os.stat(process.path(name)) for name in SHARED]  # fails for a zombie, whose status lacks some lines
         self.confined = [status[name] for name in CONFINED]
         self.owner = int(status["Uid"].split()[1]), int(status["Gid"].split()[1])
         self.capabilities = int(status["CapEff"], 16)
         self.groups = [int(group) for group in status["Groups"].split()]
         self.umask = int(status["Umask"], 8)
-        seen = [os.stat(f"/proc/{pid}/{name}") for name in SHARED]
         self.namespaces = [(one.st_dev, one.st_ino) for one in seen]
-        with open(f"/proc/{pid}/limits", encoding="ascii") as file:
-            self.limits = [_limits(line) for line in file.readlines()[1:]]
-        with open(f"/proc/{pid}/oom_score_adj", encoding="ascii") as file:
-            self.oom_score = file.read()
+        self.limits = process.limits(unlimited=resource.RLIM_INFINITY)
+        self.oom_score = process.text("oom_score_adj")
         self.priority = os.getpriority(os.PRIO_PROCESS, pid)
 
     def identity(self) -> tuple[object, ...]:
         """Return all values but the umask. Callers with equal values can be served by one process."""
         rights = self.owner, self.groups, self.capabilities, self.confined, self.namespaces
         return *rights, self.limits, self.oom_score, self.priority
-
-
-def _limits(line: str) -> tuple[int, int]:
-    """Return the (soft, hard) limit in a line of /proc/PID/limits. The lines are ordered by resource number."""
-    return _limit(line[26:47]), _limit(line[47:68])
-
-
-def _limit(text: str) -> int:
-    return resource.RLIM_INFINITY if text.strip() == "unlimited" else int(text)
 
 
 def profile_of(peer: Peer) -> ProcessProfile:
@@ -133,7 +123,7 @@ def adopt_identity(peer: Peer, theirs: ProcessProfile, own: ProcessProfile) -> N
         if allowed != before:
             resource.setrlimit(limit, allowed)
     if theirs.oom_score != own.oom_score:
-        with open("/proc/self/oom_score_adj", "w", encoding="ascii") as file:
+        with open(proc.Process().path("oom_score_adj"), "w", encoding="ascii") as file:
             file.write(theirs.oom_score)
     os.setpriority(os.PRIO_PROCESS, 0, theirs.priority)
     adopt_directory(peer, theirs)
@@ -147,7 +137,7 @@ def adopt_identity(peer: Peer, theirs: ProcessProfile, own: ProcessProfile) -> N
 
 def adopt_directory(peer: Peer, theirs: ProcessProfile) -> None:
     """Take on the caller's working directory and umask. Raises OSError."""
-    os.chdir(f"/proc/{peer.pid}/cwd")
+    os.chdir(proc.Process(peer.pid).path("cwd"))
     os.umask(theirs.umask)
 
 

@@ -14,13 +14,12 @@ from pathlib import Path
 
 from ha.admin.kit.programs import run
 from ha.admin.self_test.requests import Fips, Process, Selinux
+from ha.lib import proc
 from ha.lib.crypto import fips
 from ha.root import Root
 
 _WORKER_PREFIX = "ha-"
 _REAL_TIME = (os.SCHED_FIFO, os.SCHED_RR)
-_POLICY_FIELD = 38
-"""In /proc/PID/stat, counted from the field after the process's name."""
 _DENIAL = re.compile(r"avc: +denied .*")
 _AUDIT_TIME = re.compile(r"msg=audit\((\d+\.\d+):")
 _OF_THE_CLUSTER = re.compile(r'cluster_|fenced_|heartbeat|/lib/ha/|comm="(ha"|ha-|rmd|\(rmd|fence_)')
@@ -43,29 +42,29 @@ def fips_mode() -> Fips:
 
 def process(root: Root, pid: int) -> Process | None:
     """Describe a process, or return None if it has ended. It counts as real-time if one of its threads is."""
-    folder = root.path(f"/proc/{pid}")
+    found = proc.Process(pid, root.path(str(proc.PROC)))
     try:
-        context = (folder / "attr/current").read_text().split(":") if selinux_mode(root) != "off" else []
-        locked = re.search(rb"^VmLck:\s*[1-9]", (folder / "status").read_bytes(), re.MULTILINE)
-        return Process("".join(context[2:3]), any(each in _REAL_TIME for each in _policies(folder)), bool(locked))
-    except (FileNotFoundError, ProcessLookupError):
+        context = found.text("attr/current").split(":") if selinux_mode(root) != "off" else []
+        is_locked = found.status().get("VmLck", "0 kB") != "0 kB"
+        return Process("".join(context[2:3]), any(each in _REAL_TIME for each in _policies(found)), is_locked)
+    except proc.GONE:
         return None
 
 
-def _policies(folder: Path) -> Iterator[int]:
-    for thread in (folder / "task").iterdir():
-        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # it has ended
-            yield int((thread / "stat").read_bytes().rpartition(b")")[2].split()[_POLICY_FIELD])
+def _policies(found: proc.Process) -> Iterator[int]:
+    for thread in found.threads():
+        with contextlib.suppress(*proc.GONE):
+            yield found.thread(thread).stat().policy
 
 
 def workers(root: Root, parent: int) -> dict[str, Process]:
     """Describe the workers of the rmd that has this pid, by their names."""
-    found = {}
-    for folder in root.path("/proc").glob("[0-9]*"):
-        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # it has ended
-            name, _, fields = os.fsdecode((folder / "stat").read_bytes()).partition("(")[2].rpartition(")")
-            if name.startswith(_WORKER_PREFIX) and int(fields.split()[1]) == parent:
-                found[name.split()[0].removeprefix(_WORKER_PREFIX)] = process(root, int(folder.name))
+    found, top = {}, root.path(str(proc.PROC))
+    for pid in proc.pids(top) if top.is_dir() else ():
+        with contextlib.suppress(*proc.GONE):
+            stat = proc.Process(pid, top).stat()
+            if stat.name.startswith(_WORKER_PREFIX) and stat.parent == parent:
+                found[stat.name.split()[0].removeprefix(_WORKER_PREFIX)] = process(root, pid)
     return {name: each for name, each in found.items() if each is not None}
 
 
@@ -87,4 +86,4 @@ def _records(log: Path, since_s: float) -> Iterator[str]:
 def denials_in(lines: Iterable[str]) -> tuple[str, ...]:
     """Return each denial among these lines of a log that concerns the cluster, once."""
     found = (denial[0] for line in lines if (denial := _DENIAL.search(line)) and _OF_THE_CLUSTER.search(denial[0]))
-    return tuple(dict.fromkeys(" ".join(_VARYING.sub("", each).split()) for each in found))
+    return tuple(dict.fromkeys(" ".join(_VARYING.sub("", proc.as_text(each)).split()) for each in found))

@@ -6,6 +6,8 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
+from ha.lib import proc
+
 DMI_FILES = ("sys_vendor", "product_name", "bios_vendor", "chassis_asset_tag")
 AZURE_ASSET_TAG = "7783-7084-3265-9085-8269-3286-77"
 PLATFORMS = {
@@ -40,7 +42,6 @@ def virtual_platform(system: Path = Path("/")) -> str:
 def _read(path: Path) -> str:
     """Return "" for a file that this architecture or user does not have."""
     try:
-        with path.open("rb") as stream:
-            return stream.read(MAX_BYTES).decode(errors="replace")
+        return proc.read_text(path, MAX_BYTES)
     except OSError:
         return ""

@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Checks in /proc whether one process descends from another. Source: proc_pid_stat(5)."""
+"""Checks in /proc whether one process descends from another."""
 
 from __future__ import annotations
+
+from ha.lib import proc
 
 MAX_GENERATIONS = 64
 """The most parents that are followed."""
@@ -24,8 +26,6 @@ def descends(pid: int, ancestor: int) -> bool:
 def _parent(pid: int) -> int:
     """Return the parent's pid, or 0 if the process does not exist."""
     try:
-        with open(f"/proc/{pid}/stat", "rb") as file:
-            # The command name is in parentheses, and may itself contain some.
-            return int(file.read(4096).rpartition(b")")[2].split()[1])
-    except (FileNotFoundError, ProcessLookupError, IndexError):
+        return proc.Process(pid).stat().parent
+    except proc.GONE:
         return 0

@@ -12,6 +12,8 @@ import os
 import signal
 from collections.abc import Collection
 
+from ha.lib import proc
+
 
 def kill_groups(groups: Collection[int]) -> None:
     for group in groups:
@@ -25,7 +27,7 @@ def members_of(groups: Collection[int]) -> list[int]:
     if not groups:
         return []
     members = []
-    for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
+    for pid in proc.pids():
         with contextlib.suppress(ProcessLookupError):  # it has ended
             if os.getpgid(pid) in groups:
                 members.append(pid)

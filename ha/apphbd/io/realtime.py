@@ -12,7 +12,9 @@ import ctypes
 import gc
 import os
 import resource
+import sys
 
+from ha.lib import proc
 from ha.lib.errors import Error
 
 PRIORITY = 2
@@ -78,17 +80,16 @@ def lock_memory() -> list[str]:
 
 def _is_capable(pid: int, capability: int) -> bool:
     """Return True if the process has this capability. In a user namespace, it does not count for the machine."""
-    with contextlib.suppress(FileNotFoundError), open(f"/proc/{pid}/uid_map", "rb") as users:
-        if users.read().split() != [b"0", b"0", b"4294967295"]:
+    process = proc.Process(pid)
+    with contextlib.suppress(FileNotFoundError):
+        if process.numbers("uid_map") != [0, 0, 4294967295]:
             return False
-    with open(f"/proc/{pid}/status", "rb") as status:
-        return any(int(line.split()[1], 16) >> capability & 1 for line in status if line.startswith(b"CapEff:"))
+    return bool(int(process.status()["CapEff"], 16) >> capability & 1)
 
 
-def _priority_limit(pid: int) -> float:
-    with open(f"/proc/{pid}/limits", "rb") as limits:
-        (limit,) = (line.split()[3] for line in limits if line.startswith(b"Max realtime priority"))
-    return float("inf") if limit == b"unlimited" else int(limit)
+def _priority_limit(pid: int) -> int:
+    soft, _ = proc.Process(pid).limits(unlimited=sys.maxsize)[resource.RLIMIT_RTPRIO]
+    return soft
 
 
 def become_ordinary() -> None:
@@ -111,9 +112,9 @@ def hurry(apphbd_pid: int, pid: int = 0) -> None:
 
 def hurry_to_end(pid: int) -> None:
     """Give all threads of a killed process real-time priority, because each needs a CPU in order to exit."""
-    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-        for thread in os.listdir(f"/proc/{pid}/task"):
-            hurry(os.getpid(), int(thread))
+    with contextlib.suppress(*proc.GONE):
+        for thread in proc.Process(pid).threads():
+            hurry(os.getpid(), thread)
 
 
 def slow_down(pid: int = 0) -> None:

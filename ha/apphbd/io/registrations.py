@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable
-from pathlib import Path
 from typing import Protocol
 
 from msgspec.structs import replace
@@ -19,15 +18,12 @@ from ha.apphbd.model.registrations import (
     decode,
     encode,
 )
-from ha.lib import system_calls, whole_file
+from ha.lib import proc, system_calls, whole_file
 from ha.lib.machine import Level
 from ha.root import Root, kernel_boot_id
 
 FILE = "applications"
 """The file's name in the run directory. Entries of an earlier boot are ignored, or they could cause a reset loop."""
-
-_START_TIME = 19
-"""The index of the start time in /proc/PID/stat, counted after the command name. Source: proc(5), field 22."""
 
 
 class Host(Protocol):
@@ -94,7 +90,7 @@ class RegistrationFile:
 def begun(pid: int) -> int:
     """Return a process's start time in clock ticks since boot, or 0 if it has exited."""
     try:
-        fields = Path(f"/proc/{pid}/stat").read_text(encoding="ascii", errors="replace").rpartition(")")[2].split()
+        stat = proc.Process(pid).stat()
     except OSError:
         return 0
-    return int(fields[_START_TIME]) if fields[0] not in {"Z", "X"} else 0
+    return 0 if stat.has_exited else stat.start_ticks

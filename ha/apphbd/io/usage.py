@@ -7,36 +7,32 @@ import contextlib
 import os
 
 from ha.apphbd.model.starvation import Usage
+from ha.lib import proc
 
 NS_PER_MS = 1_000_000
-UTIME, STIME = 11, 12
-"""The indices of these fields of /proc/PID/stat, counted from the state."""
 
 
 def usage_of(pid: int) -> Usage | None:
     """Return a process's statistics, or None if it has exited or the kernel does not provide them."""
+    process = proc.Process(pid)
     try:
-        with open(f"/proc/{pid}/schedstat", "rb") as times, open(f"/proc/{pid}/stat", "rb") as stat:
-            ran_ns, waited_ns, _ = map(int, times.read().split())
-            fields = stat.read().rpartition(b") ")[2].split()
-        state, ticks = fields[0], int(fields[UTIME]) + int(fields[STIME])
-        if state == b"S" and _has_runnable_thread(pid):
-            state = b"R"  # the loop waits for the interpreter lock as it would for a processor
-    except (OSError, ValueError, IndexError):
+        ran_ns, waited_ns, _ = process.numbers("schedstat")
+        stat = process.stat()
+        state = stat.state
+        if state == "S" and _has_runnable_thread(process):
+            state = "R"  # the loop waits for the interpreter lock as it would for a processor
+    except (OSError, ValueError):
         return None
     return Usage(
         ran_ns // NS_PER_MS,
         waited_ns // NS_PER_MS,
-        is_runnable=state == b"R",
-        is_asleep=state in {b"S", b"T"},
-        all_threads_ran_ms=ticks * 1000 // os.sysconf("SC_CLK_TCK"),
+        is_runnable=state == "R",
+        is_asleep=state in {"S", "T"},
+        all_threads_ran_ms=stat.processor_ticks * 1000 // os.sysconf("SC_CLK_TCK"),
     )
 
 
-def _has_runnable_thread(pid: int) -> bool:
-    with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the process or a thread has just ended
-        for thread in os.listdir(f"/proc/{pid}/task"):
-            with open(f"/proc/{pid}/task/{thread}/stat", "rb") as stat:
-                if stat.read().rpartition(b") ")[2][:1] == b"R":
-                    return True
+def _has_runnable_thread(process: proc.Process) -> bool:
+    with contextlib.suppress(*proc.GONE):  # the process or a thread has just ended
+        return any(process.thread(each).stat().state == "R" for each in process.threads())
     return False

@@ -26,6 +26,8 @@ from ha.apphbd.model.driver import (
     pretimeout_to_set_ms,
     refusal,
 )
+from ha.lib import proc
+from ha.lib.escaping import printable
 
 _INT = struct.Struct("i")
 _SUPPORT = struct.Struct("=II32s")
@@ -160,14 +162,11 @@ def _fake_driver(settings: Settings) -> Driver:
 def _holders(device: str) -> str:
     """Name the visible processes that have the device open, such as " (held by wd_keepalive, pid 212)"."""
     found, wanted = [], sysfs.folder_of(os.stat(device))
-    for entry in os.listdir("/proc"):
-        if not entry.isdigit():
-            continue
+    for pid in proc.pids():
+        process = proc.Process(pid)
         try:
-            links = os.listdir(f"/proc/{entry}/fd")[:MAX_DESCRIPTORS]
-            if any(_device_folder(f"/proc/{entry}/fd/{link}") == wanted for link in links):
-                with open(f"/proc/{entry}/comm", encoding="utf-8", errors="replace") as comm:
-                    found.append(f"{comm.read().strip()}, pid {entry}")
+            if any(_device_folder(link) == wanted for link in process.descriptors()[:MAX_DESCRIPTORS]):
+                found.append(f"{printable(process.name())}, pid {pid}")
         except OSError:
             continue  # it ended meanwhile, or is not ours to look into
     return f" (held by {'; '.join(found)})" if found else ""

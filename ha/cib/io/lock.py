@@ -25,26 +25,23 @@ from pathlib import Path
 import posix_ipc
 
 from ha.cib.io.layout import MODE, TABLE_OFFSET, SharedMemoryError
+from ha.lib import proc
 
 SLOTS = 64
 _SLOT_WORDS = 3
 IDLE, TRYING, HOLDING = 0, 1, 2
 TRY_S = 0.02
 LOCK_TIMEOUT_S = 5.0
-_PF_EXITING = 0x4
 _POLL_S = 0.001
 
 
 def start_time(pid: int) -> int:
     """Return a process's start time in clock ticks since boot, or 0 if it is dead, a zombie or exiting."""
     try:
-        text = Path(f"/proc/{pid}/stat").read_text(encoding="ascii", errors="replace")
+        stat = proc.Process(pid).stat()
     except OSError:
         return 0
-    fields = text.rpartition(")")[2].split()
-    if len(fields) < 20 or fields[0] in ("Z", "X") or int(fields[6]) & _PF_EXITING:
-        return 0
-    return int(fields[19])
+    return 0 if stat.has_exited or stat.is_exiting else stat.start_ticks
 
 
 class WriterLock:

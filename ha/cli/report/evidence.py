@@ -35,7 +35,9 @@ from ha.client.source.log_lines import own_logs
 from ha.client.source.report_archive import Evidence
 from ha.client.status.reading import live_status
 from ha.ipc.restrictions import are_files_closed
+from ha.lib import proc
 from ha.lib.directives import ConfigError, decoded_with_raw_bytes
+from ha.lib.escaping import printable
 from ha.lib.masking import mask
 from ha.lib.whole_file import exists
 from ha.pe.io.saved_inputs import folder_of, newest_first
@@ -297,17 +299,17 @@ def _check(root: Root) -> Iterator[str]:
 def _machine(root: Root) -> Iterator[str]:
     yield f"{_RELEASE} Python {platform.python_version()}, {platform.platform()}"
     yield f"root {root.prefix or '/'}, load {os.getloadavg()}, {os.cpu_count()} processors"
-    yield Path("/proc/uptime").read_text().split()[0] + " s since boot"
-    yield from Path("/proc/meminfo").read_text().splitlines()[:3]
+    yield proc.read_text(proc.PROC / "uptime").split()[0] + " s since boot"
+    yield from proc.read_text(proc.PROC / "meminfo").splitlines()[:3]
     yield from _processes(is_under_acls=are_files_closed(root))
 
 
 def _processes(*, is_under_acls: bool) -> Iterator[str]:
     """Yield the cluster's processes. Under ACLs a title ends after the node, because a runner's names its resource."""
-    for entry in sorted(filter(str.isdigit, os.listdir("/proc")), key=int):
+    for pid in proc.pids():
         try:
-            title = Path(f"/proc/{entry}/cmdline").read_bytes().replace(b"\0", b" ").decode(errors="replace").strip()
+            title = printable(proc.Process(pid).title().strip())
         except OSError:
             continue  # the process has exited
         if title.startswith("ha-"):
-            yield f"process {entry}: {' '.join(title.split()[:2]) if is_under_acls else title}"
+            yield f"process {pid}: {' '.join(title.split()[:2]) if is_under_acls else title}"

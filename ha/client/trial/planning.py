@@ -4,7 +4,6 @@
 from __future__ import annotations
 
 import copy
-import os
 import time
 from collections.abc import Collection
 
@@ -22,6 +21,7 @@ from ha.client.plan.model import Plan, configured_name
 from ha.client.proposals import enumerate_names
 from ha.client.trial import settings
 from ha.client.trial.settings import Lock, Setup
+from ha.lib import proc
 from ha.lib.errors import with_remedy
 from ha.pe import view
 from ha.pe.core.configuration.operations import is_fencing_class
@@ -47,7 +47,7 @@ def is_alive(root: Root, cluster: Cluster, lock: Lock) -> bool:
     node = cluster.node(lock.node)
     if lock.until_s <= time.time() or node is None or not view.is_there(node):
         return False
-    return node is not cluster.node(root.node_name()) or os.path.exists(f"/proc/{lock.pid}")
+    return node is not cluster.node(root.node_name()) or proc.Process(lock.pid).exists()
 
 
 def ended_locks(root: Root, configuration: Element, resource: Resource) -> set[Lock]:

@@ -21,6 +21,7 @@ from ha.ipc import credentials
 from ha.ipc.admission import program_refusal
 from ha.ipc.limits import HELLO_TIMEOUT_MS
 from ha.ipc.listener import MAX_ACCEPTS_PER_TURN
+from ha.lib import proc
 from ha.shell.loop import Loop
 from ha.shell.threads import Threads
 
@@ -143,8 +144,8 @@ class Handshakes:
 
 def _identify(connection: int, server: str, peer: credentials.Peer) -> Caller:
     program = ""
-    with contextlib.suppress(OSError), open(f"/proc/{peer.pid}/comm", "rb") as name:
-        program = name.read().decode("utf-8", "replace").removesuffix("\n")
+    with contextlib.suppress(OSError):
+        program = proc.Process(peer.pid).name()
     return Caller(
         connection=connection, server=server, pid=peer.pid, uid=peer.uid, gid=peer.gid, program=program,
         refusal=program_refusal(peer), is_privileged=credentials.trusted_as_worker(peer),

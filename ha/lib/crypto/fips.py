@@ -5,7 +5,9 @@ from __future__ import annotations
 
 import _hashlib
 
-KERNEL_FLAG = "/proc/sys/crypto/fips_enabled"
+from ha.lib import proc
+
+KERNEL_FLAG = proc.PROC / "sys/crypto/fips_enabled"
 MIN_HMAC_KEY_BYTES = 14
 """NIST SP 800-131A requires 112 bits."""
 
@@ -18,7 +20,6 @@ def is_enabled() -> bool:
 def is_enabled_in_kernel() -> bool:
     """Return True if the machine has booted in FIPS mode. A Python with its own OpenSSL does not follow that."""
     try:
-        with open(KERNEL_FLAG, "rb") as flag:
-            return flag.read().strip() == b"1"
+        return proc.read_text(KERNEL_FLAG) == "1"
     except FileNotFoundError:  # the kernel is built without that mode
         return False

@@ -7,6 +7,7 @@ import re
 import subprocess
 from collections.abc import Sequence
 
+from ha.lib.proc import as_text
 from ha.lib.sbd.model import WatchedSlot
 from ha.lib.sbd.settings import PROGRAM
 from ha.root import Root
@@ -38,7 +39,7 @@ def read_slot_name(root: Root, slots: Sequence[WatchedSlot]) -> str:
         try:
             return _read_name(root, disk, number)
         except OSError as error:
-            failures.append(str(error))
+            failures.append(as_text(str(error)))  # the path comes from the title of a process
     raise OSError("; ".join(failures))
 
 

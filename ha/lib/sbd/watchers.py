@@ -16,18 +16,15 @@ from pathlib import Path
 
 from msgspec import Struct
 
+from ha.lib.proc import GONE, PROC, Process, pids
 from ha.lib.sbd.model import Daemon, Usage, WatchedSlot
 from ha.lib.sbd.settings import DEFAULT_WATCHDOG
 
-PROC = Path("/proc")
 _INQUISITOR = "sbd: inquisitor"
-_WATCHER = re.compile(r"sbd: watcher: (.+?) - slot: ([0-9]+)")
+_WATCHER = re.compile(r"sbd: watcher: (.+?) - slot: ([0-9]+)", re.DOTALL)
 _PACEMAKER_WATCHER = "sbd: watcher: Pacemaker"
 _COROSYNC_WATCHER = "sbd: watcher: Cluster"
-_START_TIME_FIELD = 19
-"""In /proc/PID/stat, counted from the state."""
 _STOPPED_STATES = "Tt"
-_ENDED_STATES = "ZX"
 
 
 class _Process(Struct, frozen=True):
@@ -69,8 +66,9 @@ def find_usage(proc: Path = PROC) -> Usage | None:
     if not pid:
         return None
     children = [each for each in found.values() if each.parent == pid]
-    open_files = map(os.path.realpath, (proc / f"{pid}/fd").iterdir())
-    ticks = int((proc / f"{pid}/stat").read_text().rpartition(")")[2].split()[_START_TIME_FIELD])
+    inquisitor = Process(pid, proc)
+    open_files = map(os.path.realpath, inquisitor.descriptors())
+    ticks = inquisitor.stat().start_ticks
     return Usage(
         disks=tuple(sorted(_active_watchers(children))),
         watchdog=next((path for path in open_files if path.startswith(DEFAULT_WATCHDOG)), ""),
@@ -82,7 +80,7 @@ def find_usage(proc: Path = PROC) -> Usage | None:
 
 def _processes(proc: Path) -> tuple[int, dict[int, _Process]]:
     """Return the inquisitor's pid, or 0, and all processes of sbd by pid."""
-    found = {int(pid): each for pid in os.listdir(proc) if pid.isdigit() and (each := _sbd_process(proc / pid))}
+    found = {pid: each for pid in pids(proc) if (each := _sbd_process(Process(pid, proc)))}
     # A new watcher has the inquisitor's title until it has opened its disk.
     inquisitors = {pid for pid, each in found.items() if each.title.startswith(_INQUISITOR)}
     return min((pid for pid in inquisitors if found[pid].parent not in inquisitors), default=0), found
@@ -98,13 +96,12 @@ def _watched_slots(processes: Iterable[_Process]) -> frozenset[WatchedSlot]:
     return frozenset((os.path.realpath(match[1]), int(match[2])) for match in matches if match)
 
 
-def _sbd_process(folder: Path) -> _Process | None:
+def _sbd_process(process: Process) -> _Process | None:
     """Return the process if it is a living one of sbd. Any user can set a title, so the owner counts."""
     try:
-        if (folder / "comm").read_bytes() != b"sbd\n" or folder.stat().st_uid not in (0, os.geteuid()):
+        if process.name() != "sbd" or os.stat(process.folder).st_uid not in (0, os.geteuid()):
             return None
-        state, parent = (folder / "stat").read_text().rpartition(")")[2].split()[:2]
-        title = os.fsdecode((folder / "cmdline").read_bytes())
-    except (FileNotFoundError, ProcessLookupError, PermissionError):
+        stat, title = process.stat(), process.arguments()[0]
+    except (*GONE, PermissionError):
         return None  # it has ended, or /proc hides it
-    return None if state in _ENDED_STATES else _Process(title, int(parent), state in _STOPPED_STATES)
+    return None if stat.has_exited else _Process(title, stat.parent, stat.state in _STOPPED_STATES)

@@ -24,6 +24,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from urllib.parse import quote
 
+from ha.lib import proc
 from ha.lrm.model.limits import describe_events
 from ha.root import Root
 
@@ -59,12 +60,12 @@ class Cgroups:
             with open(directory / "cgroup.procs", "r+b", buffering=0):
                 self.directory = directory
         except OSError as error:
-            self.why_not = f"{error.filename or 'cgroup v2'}: {error.strerror}"
+            self.why_not = proc.as_text(f"{error.filename or 'cgroup v2'}: {error.strerror}")
         if self.directory is not None:
             self._sweep(self.directory)
 
     def make(self, resource_id: str, *, reset: bool = False) -> str:
-        """Create the resource's group if it is missing, and return its directory, or "" if it cannot have one.
+        """Create the resource's group if it is missing, and return it as `Job.cgroup`, or "" if it cannot have one.
 
         With `reset`, an empty group is recreated, which clears the event counters that `describe_enforcement` reads.
         """
@@ -78,7 +79,7 @@ class Cgroups:
             path.mkdir(exist_ok=True)
         except OSError:  # the tree is no longer writable; the environment still identifies the processes
             return ""
-        return str(path)
+        return proc.escaped(str(path))
 
     def limit(self, resource_id: str, limits: Mapping[str, str]) -> list[str]:
         """Write the resource's limits (content by file name), and lift all others.
@@ -98,7 +99,7 @@ class Cgroups:
                 (group / file).write_text(limits.get(file, "max"), encoding="ascii")
             except OSError as error:
                 reason = (self._refused or {}).get(controller) or error.strerror
-                failures.append(f"{file}: {reason}")
+                failures.append(proc.as_text(f"{file}: {reason}"))
         return failures
 
     def describe_enforcement(self, resource_id: str) -> str:
@@ -203,17 +204,15 @@ def _processes(group: Path) -> set[int]:
 
 def own_group() -> Path:
     """Return the directory of the cluster's own control group. Raises OSError if cgroup v2 is not mounted."""
-    mount = next(
-        (fields[4] for line in Path("/proc/self/mountinfo").read_text(encoding="utf-8").splitlines()
-         if "cgroup2" in (fields := line.split())[fields.index("-") + 1 :]), None,
-    )  # fmt: skip
+    process = proc.Process()
+    mount = next((each.point for each in process.mounts() if each.kind == "cgroup2"), None)
     if mount is None:
         raise FileNotFoundError(2, "is not mounted", "cgroup v2")
-    for line in Path("/proc/self/cgroup").read_text(encoding="utf-8").splitlines():
-        if line.startswith("0::"):
-            own = Path(mount) / os.path.relpath(line[3:], "/")
-            return own.parent if own.name == CLUSTER else own
-    raise FileNotFoundError(2, "has no entry for this process", "cgroup v2")
+    group = process.control_groups().get(0)
+    if group is None:
+        raise FileNotFoundError(2, "has no entry for this process", "cgroup v2")
+    own = Path(mount) / os.path.relpath(group, "/")
+    return own.parent if own.name == CLUSTER else own
 
 
 def _name(resource_id: str) -> str:

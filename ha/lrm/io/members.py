@@ -12,11 +12,12 @@ import os
 import select
 import signal
 import time
-from collections.abc import Collection
-from pathlib import Path
+from collections.abc import Callable, Collection
+from functools import partial
+from typing import TypeVar
 from urllib.parse import quote
 
-from ha.lib import system_calls
+from ha.lib import proc, system_calls
 from ha.lib.masking import mask, mask_output
 from ha.lib.whole_file import drop_oldest
 from ha.lrm.io.cgroups import Cgroups
@@ -27,10 +28,13 @@ MARK = "HA_RESOURCE"
 MAX_ENVIRONMENT_BYTES = 262_144
 MAX_EVIDENCE_FILES = 20
 MAX_EVIDENCE_BYTES = 262_144
+MAX_FILE_BYTES = 4_096
 MAX_DESCRIBED = 200
 KILL_WAIT_MS = 2_000
 FILES = ("status", "wchan", "stack", "cgroup")
 PRIVATE_MODE = 0o600
+
+T = TypeVar("T")
 
 
 class Members:
@@ -48,9 +52,7 @@ class Members:
         """Return the pids of the resource's live processes, without init and lrmd itself."""
         marks = self._marks(resource_id)
         found = self._cgroups.members(resource_id)
-        for entry in os.listdir("/proc"):
-            if entry.isdigit() and _has_environment(int(entry), marks):
-                found.add(int(entry))
+        found.update(pid for pid in proc.pids() if _has_environment(pid, marks))
         alive = {pid for pid in found if _state(pid) not in ("", "Z", "X")}
         return alive - {1, os.getpid()}
 
@@ -68,7 +70,7 @@ class Members:
         members = sorted(self.of(request.resource_id) | _in_unit(request.unit))
         parts = [request.text, f"{len(members)} processes of {request.resource_id}: {members}"]
         parts += [_describe(pid, secrets) for pid in members[:MAX_DESCRIBED]]
-        stuck = [int(e) for e in os.listdir("/proc") if e.isdigit() and _state(int(e)) == "D" and int(e) not in members]
+        stuck = [pid for pid in proc.pids() if _state(pid) == "D" and pid not in members]
         parts += ["other processes in uninterruptible sleep:"]
         parts += [_describe(pid, secrets) for pid in stuck[:MAX_DESCRIBED]]
         directory = self._root.state_dir / "evidence"
@@ -119,40 +121,36 @@ def _in_unit(unit: str) -> set[int]:
     if not unit:
         return set()
     found = set()
-    for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
-        groups = _read(f"/proc/{pid}/cgroup", 4_096).decode("utf-8", "replace").splitlines()
-        if any(unit in group.split("/") and "/user@" not in group for group in groups):
+    for pid in proc.pids():
+        groups: dict[int, str] = _if_readable(proc.Process(pid).control_groups, {})
+        if any(unit in group.split("/") and "/user@" not in group for group in groups.values()):
             found.add(pid)
     return found
 
 
 def _has_environment(pid: int, marks: set[bytes]) -> bool:
     """Return True if the process's environment contains all of these `NAME=value` entries."""
-    return marks <= set(_read(f"/proc/{pid}/environ", MAX_ENVIRONMENT_BYTES).split(b"\0"))
+    entries: list[bytes] = _if_readable(partial(proc.Process(pid).environment, MAX_ENVIRONMENT_BYTES), [])
+    return marks <= set(entries)
 
 
 def _describe(pid: int, secrets: Collection[str]) -> str:
-    command = _read(f"/proc/{pid}/cmdline", 4_096).replace(b"\0", b" ").decode("utf-8", "replace")
+    process = proc.Process(pid)
+    command = _if_readable(partial(process.title, MAX_FILE_BYTES), "")
     lines = [f"--- process {pid}: {mask(mask_output(command, secrets))}"]
     for name in FILES:
-        text = _read(f"/proc/{pid}/{name}", 4_096).decode("utf-8", "replace").strip()
+        text = _if_readable(partial(process.text, name, MAX_FILE_BYTES), "")
         lines.append(f"{name}: {text}")
     return "\n".join(lines)
 
 
 def _state(pid: int) -> str:
-    fields = _read(f"/proc/{pid}/stat", 4_096).rpartition(b")")[2].split()
-    return fields[0].decode("ascii") if fields else ""
+    return _if_readable(lambda: proc.Process(pid).stat().state, "")
 
 
-def _read(path: str, limit: int) -> bytes:
-    """Return up to `limit` bytes of a /proc file, or b"" if the process is gone or access is denied."""
+def _if_readable(read: Callable[[], T], otherwise: T) -> T:
+    """Return the result of `read`, or `otherwise` if the process is gone or access is denied."""
     try:
-        with open(Path(path), "rb", buffering=0) as stream:
-            parts = []
-            while limit > 0 and (part := stream.read(limit)):
-                parts.append(part)
-                limit -= len(part)
-            return b"".join(parts)
+        return read()
     except OSError:
-        return b""
+        return otherwise

@@ -12,6 +12,7 @@ import os
 import signal
 from pathlib import Path
 
+from ha.lib import proc
 from ha.rmd.io.directories import STACKS
 from ha.root import Root
 
@@ -52,8 +53,10 @@ def describe_process(pid: int) -> str:
 
     For root, the text includes the kernel stack.
     """
-    lines = _proc(pid, "status").splitlines()
-    state = next((line.split(":", 1)[1].strip() for line in lines if line.startswith("State:")), "unknown")
+    try:
+        state = proc.Process(pid).status().get("State", "unknown")
+    except OSError:
+        state = "unknown"
     channel = _proc(pid, "wchan").strip()
     stack = " < ".join(line.split()[-1] for line in _proc(pid, "stack").splitlines() if line.strip())
     parts = [f"state {state}"]
@@ -66,7 +69,6 @@ def describe_process(pid: int) -> str:
 
 def _proc(pid: int, name: str) -> str:
     try:
-        with open(f"/proc/{pid}/{name}", encoding="utf-8", errors="replace") as file:
-            return file.read(4096)
+        return proc.Process(pid).text(name, 4096)
     except OSError:
         return ""

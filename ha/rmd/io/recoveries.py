@@ -19,7 +19,7 @@ from typing import NoReturn
 from supervisor.options import decode_wait_status
 
 from ha.apphbd.msg import ClientEvent
-from ha.lib import system_calls
+from ha.lib import proc, system_calls
 from ha.lib.machine import Execute, Instant, Note
 from ha.rmd.core.lifecycle import TimePassed
 from ha.rmd.core.recoveries import EndScript, Key, KillProcess, ProcessEnded, Recoveries, RunScript, ScriptEnded
@@ -230,8 +230,7 @@ def _why_not(path: str, account: Account) -> str:
 def _uids_of(pid: int) -> set[int]:
     """Return the real, effective, saved and file system uids of a process; the set is empty if it has exited."""
     try:
-        with open(f"/proc/{pid}/status", encoding="utf-8", errors="replace") as file:
-            line = next((line for line in file if line.startswith("Uid:")), "")
-    except (FileNotFoundError, ProcessLookupError):
+        uids = proc.Process(pid).status().get("Uid", "")
+    except proc.GONE:
         return set()
-    return {int(number) for number in line.split()[1:]}
+    return {int(number) for number in uids.split()}

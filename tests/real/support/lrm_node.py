@@ -11,7 +11,7 @@ import socket
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import TypeVar
 
@@ -104,9 +104,10 @@ class LrmNode:
         path.write_text(f'#!/bin/sh\nsay() {{ echo "$*" >>{self.log}; }}\n{body}\n')
         path.chmod(0o755)
 
-    def start(self) -> None:
+    def start(self, launcher: Sequence[str] = ()) -> None:
+        """Start lrmd. `launcher` is a command that executes its further arguments."""
         self.process = subprocess.Popen(
-            [sys.executable, "-m", "ha.shell", "ha.lrm.daemon:main", "--root", self.root.prefix],
+            [*launcher, sys.executable, "-m", "ha.shell", "ha.lrm.daemon:main", "--root", self.root.prefix],
             stderr=subprocess.PIPE,
         )
         self.crmd = WorkerLink(self.root, "lrmd", "crmd")

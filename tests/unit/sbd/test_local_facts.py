@@ -31,8 +31,9 @@ def fill_proc(proc, processes):
     """Create an entry for each (pid, title, "STATE PARENT")."""
     for pid, title, stat in processes:
         (proc / str(pid)).mkdir()
-        for name, content in {"comm": "sbd\n", "cmdline": f"{title}\0", "stat": f"{pid} (sbd) {stat} 0"}.items():
-            (proc / str(pid) / name).write_text(content)
+        files = {"comm": "sbd\n", "cmdline": f"{title}\0", "stat": f"{pid} (sbd) {stat}{' 0' * 48}"}
+        for name, content in files.items():
+            (proc / str(pid) / name).write_text(content, errors="surrogateescape")
 
 
 def node_with(folder, settings, apphbd_cf=""):

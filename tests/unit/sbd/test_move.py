@@ -178,7 +178,7 @@ def test_a_disk_is_unreadable_without_a_watcher_or_without_a_header(tmp_path):
     proc = tmp_path / "proc"
     proc.mkdir()
     watchers = [(pid, f"sbd: watcher: /dev/{disk} - slot: 0", "S 10") for pid, disk in ((11, "good"), (12, "hung"))]
-    fill_proc(proc, [(10, "sbd: inquisitor", "S 1" + " 0" * 20), (13, "sbd: watcher: Pacemaker", "S 10"), *watchers])
+    fill_proc(proc, [(10, "sbd: inquisitor", "S 1"), (13, "sbd: watcher: Pacemaker", "S 10"), *watchers])
     (proc / "10/fd").mkdir()
     facts = msgspec.json.decode(msgspec.json.encode(read_sbd_facts(root, proc)), type=SbdFacts)
     assert facts.unreadable == ("/dev/hung", "/dev/unwatched")
@@ -215,7 +215,7 @@ def test_the_facts_show_the_running_daemon_beside_its_file(tmp_path):
     root.corosync_conf.write_text(COROSYNC_CONF)
     proc = tmp_path / "proc"
     proc.mkdir()
-    fill_proc(proc, [(10, "sbd: inquisitor", "S 1" + " 0" * 20), (11, "sbd: watcher: Pacemaker", "S 10")])
+    fill_proc(proc, [(10, "sbd: inquisitor", "S 1"), (11, "sbd: watcher: Pacemaker", "S 10")])
     (proc / "10/fd").mkdir()
     (proc / "10/fd/4").symlink_to("/dev/watchdog77")
     facts = msgspec.json.decode(msgspec.json.encode(read_sbd_facts(root, proc)), type=SbdFacts)
@@ -251,3 +251,13 @@ def test_the_conversion_reports_diskless_sbd_as_lost(options, is_lost):
 def test_a_node_that_was_left_with_diskless_sbd_has_an_error(tmp_path, options, resources, apphbd_cf, is_error):
     found = sbd_findings(node_with(tmp_path, "", apphbd_cf), cib(options, resources))
     assert [each.severity for each in found] == ["error"] * is_error
+
+
+def test_the_facts_can_be_sent_if_the_path_of_a_disk_is_not_utf_8(tmp_path):
+    root = node_with(tmp_path, "")
+    root.corosync_conf.parent.mkdir()
+    root.corosync_conf.write_text(COROSYNC_CONF)
+    fill_proc(tmp_path, [(10, "sbd: inquisitor", "S 1"), (11, "sbd: watcher: /dev/\udce9 - slot: 0", "S 10")])
+    (tmp_path / "10/fd").mkdir()
+    facts = msgspec.json.decode(msgspec.json.encode(read_sbd_facts(root, tmp_path)), type=SbdFacts)
+    assert facts.disks == (r"/dev/\xe9",)

@@ -7,6 +7,7 @@ import os
 from pathlib import Path
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ha.apphbd.io import sysfs
 from ha.apphbd.io.settings import read_settings
@@ -14,11 +15,12 @@ from ha.apphbd.model.driver import Driver, Kind
 from ha.ccm.msg import LayerSettings
 from ha.corosync.io import active, conf
 from ha.corosync.model.settings import layer_settings
+from ha.lib.proc import PROC, as_text
 from ha.lib.saved_text import ConfigError
 from ha.lib.sbd.header import read_timeouts_s
 from ha.lib.sbd.model import Usage
 from ha.lib.sbd.settings import SbdSettings, canonical_watchdog, read_settings_file
-from ha.lib.sbd.watchers import PROC, find_usage
+from ha.lib.sbd.watchers import find_usage
 from ha.root import Root
 from ha.stonith.io.sbd import read_setup
 from ha.stonith.model.sbd_lease import SbdSetup
@@ -69,7 +71,7 @@ def read_sbd_facts(root: Root, proc: Path = PROC) -> SbdFacts:
     try:
         return _read(root, proc)
     except (ConfigError, OSError) as error:
-        return SbdFacts(error=str(error))
+        return SbdFacts(error=as_text(str(error)))
 
 
 def _read(root: Root, proc: Path) -> SbdFacts:
@@ -83,8 +85,8 @@ def _read(root: Root, proc: Path) -> SbdFacts:
     readable = tuple(set(running.disks) - set(unreadable)) if running and running.follows_pacemaker else ()
     return SbdFacts(
         settings=settings,
-        running=running,
-        unreadable=unreadable,
+        running=replace(running, disks=tuple(map(as_text, running.disks)), watchdog=as_text(held)) if running else None,
+        unreadable=tuple(map(as_text, unreadable)),
         is_enabled=any(map(os.path.lexists, links)),
         file_is_newer=bool(settings and running and os.stat(settings.source).st_mtime > running.started_s),
         own_watchdog=own,
