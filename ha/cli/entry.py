@@ -55,7 +55,10 @@ def __getattr__(name: str) -> Main:
 
     def command() -> NoReturn:
         use_utf8_streams()
-        _exit_now(enter(name))
+        try:
+            _exit_now(enter(name))
+        finally:
+            gc.freeze()  # after SystemExit, the interpreter's shutdown would search all loaded code for garbage
 
     return command
 

@@ -26,7 +26,6 @@ from lxml import etree
 from lxml.etree import _Element as Element
 
 from ha.cib.io import history
-from ha.cib.language.parse import parse
 from ha.cib.language.refusal import Rc, Refusal
 from ha.cib.model.diff import apply_diff
 from ha.cib.model.document import Document
@@ -35,8 +34,11 @@ from ha.cib.model.version import COUNTERS, counters, version_of
 from ha.client.editing import fence_guard
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.plan import deletion, edits, handover
+from ha.client.plan import deletion, handover, patches
 from ha.client.plan.changed_checks import changed_checks
+from ha.client.plan.current import PROGRAM as PROGRAM
+from ha.client.plan.current import current_cib as current_cib
+from ha.client.plan.current import parsed_cib
 from ha.client.plan.differences import differences
 from ha.client.plan.due_work import with_due_steps
 from ha.client.plan.model import Plan, PlanError, Preparation
@@ -55,7 +57,6 @@ from ha.pe.io.collector import paused_collector
 from ha.pe.view import view_of
 from ha.root import Root
 
-PROGRAM = "ha"
 DEFAULT_TIMEOUT_S = 1200.0
 WRITE_TIMEOUT_S = 30.0
 """How long a write is retried if it conflicts only with changes of the status section."""
@@ -94,11 +95,6 @@ def is_live() -> bool:
     return chosen_file() is None
 
 
-def current_cib(root: Root) -> Element:
-    """Return the <cib> element of the cluster, or of the file that the environment names."""
-    return _parsed(read_cib(root, PROGRAM))
-
-
 def plan_edit(root: Root, edit: Edit, *, cib: Element | None = None) -> Plan:
     """Return the differences that `edit` makes and the actions that they cause. Nothing is changed.
 
@@ -115,7 +111,7 @@ def plan_between(before: bytes, after: bytes, now_s: int, root: Root | None = No
 
     With `root`, `before` is the CIB that the plan will be written to, and the plan may have a preparation.
     """
-    return _planned(root, _parsed(before), _parsed(after), now_s, stops_deleted=False)
+    return _planned(root, parsed_cib(before), parsed_cib(after), now_s, stops_deleted=False)
 
 
 def _planned(root: Root | None, before: Element, after: Element, now_s: int, *, stops_deleted: bool) -> Plan:
@@ -193,7 +189,7 @@ def _patched(cib: Element, patch: str, *, damaged: bool = False) -> Element:
 
 def _without_results(patch: str) -> Element:
     """Return a patch that sets only the attributes that it changes, and leaves those that others may have set."""
-    diff = _parsed(patch.encode())
+    diff = parsed_cib(patch.encode())
     for change in diff.iterfind("change[change-list]"):
         etree.strip_elements(change, "change-result")
     return diff
@@ -324,7 +320,7 @@ def _write_edit(root: Root, edited: Callable[[Element], Element]) -> str:
         cib = current_cib(root)
         after = etree.tostring(edited(cib))
         with PlanError.wrapping(PlanError, Exit.OLD, "the configuration was changed while resources stopped: "):
-            edit = edits.edit_between(etree.tostring(cib), after)
+            edit = patches.edit_between(etree.tostring(cib), after)
         return Plan(revision=edit.revision, patch=edit.patch, summary=(), steps=(), rests=True,
                     configuration=configuration_digest(cib))  # fmt: skip
 
@@ -374,7 +370,7 @@ def _write_patch(root: Root, plan: Plan) -> str:
     deadline: float | None = None
     with opened_cib(root, author()) as source:
         while True:
-            patch = _patch_for(plan, _parsed(source.read())) if plan.configuration else plan.patch
+            patch = _patch_for(plan, parsed_cib(source.read())) if plan.configuration else plan.patch
             written = source.write("patch", xml=patch)
             if written.rc != Exit.OLD or not plan.configuration:
                 break
@@ -458,7 +454,7 @@ def wait(
     seconds = time.monotonic() - began
     cib = read_cib(root, PROGRAM)
     if on_progress is not None:
-        on_progress(progress_of(plan, _parsed(cib)))
+        on_progress(progress_of(plan, parsed_cib(cib)))
     with paused_collector():
         return outcome_of(plan, view_of(cib, int(time.time())), seconds, wanted)
 
@@ -466,8 +462,3 @@ def wait(
 def _await_idle(root: Root, deadline: float, while_busy: Callable[[], None] | None = None) -> bool:
     with PlanError.wrapping(NotConnected, Exit.NOT_CONNECTED):
         return await_idle(root, deadline, while_busy, unless_stalled=True)
-
-
-def _parsed(xml: bytes) -> Element:
-    with PlanError.wrapping(Refusal, prefix="the CIB cannot be read: "):
-        return parse(xml)

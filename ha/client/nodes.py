@@ -7,17 +7,20 @@ Node names match in any letter case. All functions raise ClientError.
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from ha.cib.language.node_names import node_key
-from ha.cib.language.values import is_true
 from ha.client.editing.definitions import Value, as_text
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.proposals import Goal, Proposal, Proposer, TransientValue, proposes
+from ha.client.node_states import maintenance as maintenance
+from ha.client.node_states import online as online
+from ha.client.node_states import standby as standby
+from ha.client.node_states import unset_attribute
+from ha.client.proposals import Proposal, Proposer, TransientValue, proposes
 from ha.client.source import cluster_layer
 from ha.client.source.cluster_layer import current_view
 from ha.client.source.names import unknown_name
@@ -59,59 +62,6 @@ class Attribute(Struct, frozen=True):
     transient: bool
 
 
-@proposes
-def standby(root: Root, names: Sequence[str]) -> Proposal:
-    """Move all resources off the nodes, and keep them off until `online`."""
-    proposer = Proposer(root)
-    nodes = [proposer.editor.node(name) for name in names]
-    transient = _switch_on(proposer, nodes, "standby")
-    return proposer.propose(*(Goal("stopped", node=node) for node in nodes), transient=transient)
-
-
-@proposes
-def maintenance(root: Root, names: Sequence[str], *, on: bool = True) -> Proposal:
-    """Leave the nodes' resources as they are, without monitoring or recovery; or end that."""
-    proposer = Proposer(root)
-    nodes = [proposer.editor.node(name) for name in names]
-    if on:
-        return proposer.propose(transient=_switch_on(proposer, nodes, "maintenance"))
-    return proposer.propose(transient=[each for node in nodes for each in _unset(proposer, node, "maintenance")])
-
-
-@proposes
-def online(root: Root, names: Sequence[str]) -> Proposal:
-    """End the standby and the maintenance of the nodes, permanent or transient."""
-    proposer = Proposer(root)
-    nodes = [proposer.editor.node(name) for name in names]
-    transient = [each for node in nodes for name in ("standby", "maintenance") for each in _unset(proposer, node, name)]
-    return proposer.propose(transient=transient)
-
-
-def _switch_on(proposer: Proposer, nodes: Sequence[str], name: str) -> list[TransientValue]:
-    """Set a permanent attribute to true. Return the deletions of transient values, which would override it."""
-    for node in nodes:
-        pairs = Pairs(proposer.editor.cib, "nodes", node)
-        found = pairs.find(name)
-        for pair in found:
-            if not is_true(pair.value):
-                pairs.update(pair, "on")
-        if not found:
-            pairs.create(name, "on")
-    return [each for node in nodes for each in _transient_deletion(proposer, node, name)]
-
-
-def _unset(proposer: Proposer, node: str, name: str) -> list[TransientValue]:
-    """Delete a permanent attribute. Return the deletion of the transient one, if there is one."""
-    pairs = Pairs(proposer.editor.cib, "nodes", node)
-    for pair in pairs.find(name):
-        pairs.delete(pair)
-    return _transient_deletion(proposer, node, name)
-
-
-def _transient_deletion(proposer: Proposer, node: str, name: str) -> list[TransientValue]:
-    return [TransientValue(node, name, None)] if Pairs(proposer.editor.cib, "status", node).find(name) else []
-
-
 def attributes(root: Root, name: str | None = None) -> list[Attribute]:
     """Return the attributes of a node, or of all nodes. Fail counts and the cluster's own are left out."""
     editor = Proposer(root).editor
@@ -139,7 +89,7 @@ def set_attributes(root: Root, name: str, values: Mapping[str, Value | None], *,
             known = [each.name for each in (*pairs.find(), *Pairs(proposer.editor.cib, "status", node).find())]
             if key not in known:
                 raise unknown_name("attribute", key, known)
-            changed += _unset(proposer, node, key)
+            changed += unset_attribute(proposer, node, key)
         elif transient:
             changed.append(TransientValue(node, key, value))
         else:

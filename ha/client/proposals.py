@@ -36,9 +36,7 @@ from ha.client.source.cib import CibSource, open_cib
 from ha.client.source.pairs import Pairs
 from ha.config.agents import Catalog, installed_catalog
 from ha.config.name_lists import listed
-from ha.config.validation.earlier_releases import as_in_a_command
 from ha.config.validation.finding import Finding
-from ha.config.validation.validator import validate
 from ha.lib.errors import Error
 from ha.pe import view
 from ha.pe.model.cluster import Cluster
@@ -170,6 +168,10 @@ class Proposer:
         return Proposal(plan, warnings, goals, tuple(transient))
 
     def _check(self, configuration: Element) -> tuple[str, ...]:
+        # Imported here, because verbs such as standby, stop and move validate nothing.
+        from ha.config.validation.earlier_releases import as_in_a_command
+        from ha.config.validation.validator import validate
+
         before = self.before.find("configuration")
         findings = validate(configuration, self.catalog, before, offline=not changes.is_live())
         findings = list(map(as_in_a_command, findings))

@@ -24,12 +24,14 @@ from ha.client.editing import restart as restarting
 from ha.client.editing.check_intervals import shorten_for_new_check
 from ha.client.editing.definitions import Value, as_text, given, require_unused, with_added
 from ha.client.editing.editor import Editor
-from ha.client.editing.operations import Operations, change, sets_interval
+from ha.client.editing.operation_elements import Operations
+from ha.client.editing.operations import change, sets_interval
 from ha.client.editing.values import META, PARAMETERS, Values, find_pair
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.plan.outcome import Progress
 from ha.client.proposals import Goal, Proposal, Proposer, Result, commit, enumerate_names, proposes, read_cluster
+from ha.client.resource_list import statuses as statuses
 from ha.client.source.cib import open_cib
 from ha.client.source.durations import DurationError
 from ha.client.source.names import unknown_name
@@ -72,13 +74,6 @@ class Details(Struct, frozen=True):
     """The state of the resource, or of the primitives in it."""
     constraints: list[Constraint]
     failures: list[FailedOperation]
-
-
-def statuses(root: Root, *, node: str | None = None) -> list[ResourceStatus]:
-    """Return each primitive once, with its state; with `node`, only those that are active there."""
-    editor = Proposer(root).editor
-    name = editor.node(node) if node else None
-    return [each for each in resource_statuses(editor.cluster) if name is None or name in each.nodes]
 
 
 def details(root: Root, name: str) -> Details:

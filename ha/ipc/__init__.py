@@ -2,7 +2,8 @@
 """Communication between the processes of one node, over unix sockets.
 
 limits         every size, count and timeout
-codec          messages <-> bytes                                  pure
+messages       messages <-> bytes                                  pure
+codec          the same with a faster decoder, for daemons         pure
 frames         a byte stream <-> whole messages                    pure
 links          which worker may connect to which                   pure
 cluster_layer  how a message for other nodes is wrapped            pure

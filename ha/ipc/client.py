@@ -15,7 +15,7 @@ import time
 from collections import deque
 from collections.abc import Callable
 
-from ha.ipc import codec
+from ha.ipc import messages
 from ha.ipc.frames import FrameError, FrameReader, frame
 from ha.ipc.hello import PROTOCOL, Hello, Refused, Welcome
 from ha.ipc.limits import CLIENT_READ_BYTES, CONNECT_TIMEOUT_MS, MAX_FRAME_BYTES
@@ -156,7 +156,7 @@ class Connection:
                 "would execute it immediately"
             )
         try:
-            self._socket.sendall(frame(codec.encode(message), MAX_FRAME_BYTES))
+            self._socket.sendall(frame(messages.encode(message), MAX_FRAME_BYTES))
         except FrameError:
             raise
         except OSError as error:
@@ -182,7 +182,7 @@ class Connection:
             data = self._socket.recv(CLIENT_READ_BYTES)
             if not data:
                 raise Gone(f"{self.worker} closed the connection")
-            self._arrived.extend(codec.decode(body) for body in self._reader.feed(data))
+            self._arrived.extend(messages.decode(body) for body in self._reader.feed(data))
         except OSError as error:
             raise Gone(f"{self.worker} closed the connection: {error}") from error
         except (FrameError, ValueError) as error:

@@ -12,7 +12,7 @@ from typing import Any
 
 import msgspec
 
-from ha.ipc import codec
+from ha.ipc import messages
 from ha.ipc.limits import MAX_DATAGRAM_BYTES
 from ha.lib.log_events import LogEvent, fields_of
 from ha.lib.machine import Instant, Level
@@ -74,7 +74,7 @@ class Journal:
         """Send queued records until the socket is full. The worker's loop calls this on every iteration."""
         while self._held:
             try:
-                self._socket.sendto(codec.encode(self._held[0]), self._path)
+                self._socket.sendto(messages.encode(self._held[0]), self._path)
             except (FileNotFoundError, ConnectionRefusedError, BlockingIOError, PermissionError):
                 return
             self._held.popleft()

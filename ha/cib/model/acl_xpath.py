@@ -41,8 +41,9 @@ _TERM = (
     rf"|(?:count\({_NEAR}\)|{_TRANSLATED}|{_NEAR})(?: *+(?:!=|[<>]=?|=) *+{_LITERAL})?|\d++)"
 )
 _NEGATED = rf"(?>(?:not *+\(|[( ])*){_TERM}[) ]*+"
-_TEST = re.compile(rf" *+\[{_NEGATED}(?>(?:(?:and|or){_NEGATED})*)\]")
-_LEG = re.compile(rf"(?P<how>//|/|(?<![^|])|(?<= ))(?P<steps>\.\.|\.|@{_NAME}$|{_STEP}(?>(?:/{_STEP})*))")
+_TEST = rf" *+\[{_NEGATED}(?>(?:(?:and|or){_NEGATED})*)\]"
+_LEG = rf"(?P<how>//|/|(?<![^|])|(?<= ))(?P<steps>\.\.|\.|@{_NAME}$|{_STEP}(?>(?:/{_STEP})*))"
+"""These patterns take long to compile, and only ACLs need them, so `re` compiles them at their first use."""
 
 Leg = tuple[str, str]
 """A separator ("/", "//", or "" at the start of a relative path) and the steps that follow it."""
@@ -76,14 +77,14 @@ def _outline(xpath: str) -> str:
         raise Refusal(Rc.CONFIG, f"the XPath has more than {MAX_XPATH_STEPS} predicates")
     found = 1
     while found:
-        outline, found = _TEST.subn(lambda test: _CHECKED * len(test[0]), outline)
+        outline, found = re.subn(_TEST, lambda test: _CHECKED * len(test[0]), outline)
     return outline
 
 
 def _legs(xpath: str, outline: str, at: int, end: int, purpose: str) -> list[Leg]:
     legs: list[Leg] = []
     while at < end:
-        leg = _LEG.match(outline, at, end)
+        leg = re.compile(_LEG).match(outline, at, end)
         if leg is None or (leg["how"] == "//" and leg["steps"].startswith(".")):
             raise Refusal(
                 Rc.CONFIG,

@@ -23,8 +23,8 @@ _TESTED = rf"(?:\[{_TEST}(?: and {_TEST})*\])?"
 _STEP = rf"/(?:\*|[A-Za-z_][\w.-]*){_TESTED}"
 _DOWN = rf"(?:{_STEP}|(?:/cib/configuration/\w+)?/{_STEP})(?:{_STEP})*"
 _DOWN_AND_UP = rf"/cib(?:/[\w-]+)+(?:\[{_TEST}\](?:/[\w-]+)*)*/\.\."
-_DIRECT = re.compile(f"{_DOWN}|{_DOWN_AND_UP}")
-_UP = re.compile(_DOWN_AND_UP)
+_DIRECT = f"{_DOWN}|{_DOWN_AND_UP}"
+"""These patterns take long to compile, and most commands need none, so `re` compiles them at their first use."""
 
 _PLACES = {"cib": "", "all": "", "configuration": "configuration", "status": "status"} | {
     section: f"configuration/{section}" for section in SECTIONS
@@ -62,7 +62,7 @@ def select(root: etree._Element, xpath: str, *, owners: bool = False) -> list[et
         )
     if "document(" in xpath:
         raise Refusal(Rc.USAGE, "XPath may not open documents")
-    goes_up = _UP.fullmatch(xpath) is not None  # libxml2 would compare each parent with all before it
+    goes_up = re.fullmatch(_DOWN_AND_UP, xpath) is not None  # libxml2 would compare each parent with all before it
     try:
         way = xpath.removesuffix("/..") if goes_up else xpath
         found = etree.XPath(way, regexp=False, smart_strings=owners)(root.getroottree())
@@ -94,7 +94,7 @@ def is_direct(xpath: str) -> bool:
     Other XPaths have no evident bound: `//*//*` takes a minute on 30,000 elements, and `//*|//*` five seconds on
     60,000. The cib rejects them, and client programs evaluate them on their own copy.
     """
-    return len(xpath) <= MAX_XPATH_LENGTH and _DIRECT.fullmatch(xpath) is not None
+    return len(xpath) <= MAX_XPATH_LENGTH and re.fullmatch(_DIRECT, xpath) is not None
 
 
 def answer(root: etree._Element, scope: str = "", xpath: str = "", no_children: bool = False) -> etree._Element:

@@ -3,12 +3,9 @@
 
 from __future__ import annotations
 
-import importlib
-
 import click
 
-from ha.cli.ha.command_line import add_output_option
-from ha.cli.ha.conventions import Verbs
+from ha.cli.ha.lazy_verbs import LazyVerbs
 from ha.cli.ha.server import add_verbs_of_0_3_0, serve
 
 VERBS = {
@@ -31,30 +28,7 @@ VERBS = {
 """The module and the function of each visible verb, in the order of the help."""
 
 
-class _ClusterVerbs(Verbs):
-    """Imports a verb when it is called. Together, these verbs load most of the product."""
-
-    def list_commands(self, context: click.Context) -> list[str]:
-        return [*VERBS, *(name for name in self.commands if name not in VERBS)]
-
-    def get_command(self, context: click.Context, name: str) -> click.Command | None:
-        if name in VERBS:
-            self._load(name)
-        elif name not in self.commands:
-            # For a mistyped verb, click suggests only the names of verbs that are loaded.
-            for verb in VERBS:
-                self._load(verb)
-        return self.commands.get(name)
-
-    def _load(self, name: str) -> None:
-        module, function = VERBS[name]
-        command = getattr(importlib.import_module(module), function)
-        assert command.name == name, command
-        add_output_option(command, ("cluster", name))
-        self.add_command(command)
-
-
-@click.group(cls=_ClusterVerbs)
+@click.group(cls=LazyVerbs, verbs=VERBS)
 def cluster() -> None:
     """Create, start, patch and back up a cluster, change its nodes, or adopt one.
 

@@ -14,6 +14,7 @@
 
 from __future__ import annotations
 
+import importlib
 import re
 from collections.abc import Sequence
 from itertools import takewhile
@@ -21,9 +22,8 @@ from itertools import takewhile
 import click
 
 from ha.cli.ha import foreign_words
-from ha.cli.ha.conventions import OUTPUT_HELP
 from ha.cli.render import json_answer, terminal
-from ha.cli.render.json_answer import OPTION
+from ha.cli.render.json_answer import OPTION, OUTPUT_HELP
 from ha.client.source.cib_choice import require_local_cluster
 from ha.ipc.other_cluster import forget_other_cluster
 from ha.lib.errors import with_remedy
@@ -58,6 +58,14 @@ class UsageError(click.UsageError):
     def __init__(self, text: str, remedy: str, context: click.Context | None = None) -> None:
         super().__init__(with_remedy(text, remedy), context)
         self.remedy = remedy
+
+
+def load_command(module: str, function: str, *, path: tuple[str, ...]) -> click.Command:
+    """Import and return a verb or a group. `path` has the words after `ha` that name it."""
+    command = getattr(importlib.import_module(module), function)
+    assert isinstance(command, click.Command), command
+    add_output_option(command, path)
+    return command
 
 
 def add_output_option(command: click.Command, path: tuple[str, ...]) -> None:

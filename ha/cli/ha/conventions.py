@@ -13,12 +13,12 @@ from click.core import ParameterSource
 
 from ha.cli.ha.failure import exit_on_error
 from ha.cli.render import terminal
+from ha.cli.render.json_answer import OUTPUT_HELP
 from ha.client.source.durations import DurationError, parse_duration
 from ha.root import Root
 
 DEFAULT_TIMEOUT = "5min"
 ROOT_HELP = "The node's root directory (default: HA_ROOT, else this machine's own)."
-OUTPUT_HELP = "Print text for people, or JSON for programs."
 
 Command = Callable[..., Any]
 

@@ -4,7 +4,6 @@
 from __future__ import annotations
 
 import contextlib
-import importlib
 import sys
 from collections.abc import Iterator, Sequence
 from typing import Any
@@ -94,10 +93,7 @@ class LazyGroup(click.Group):
         if name not in self.COMMANDS:
             return None
         module, attribute, _ = self.COMMANDS[name]
-        command = getattr(importlib.import_module(module), attribute)
-        assert isinstance(command, click.Command), command
-        command_line.add_output_option(command, (name,))
-        return command
+        return command_line.load_command(module, attribute, path=(name,))
 
     def format_commands(self, context: click.Context, formatter: click.HelpFormatter) -> None:
         with formatter.section("Commands"):

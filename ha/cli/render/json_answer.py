@@ -30,6 +30,7 @@ import msgspec
 from ha.client.exit_codes import Exit, words
 
 OPTION = "--output-as"
+OUTPUT_HELP = "Print text for people, or JSON for programs."
 INTERRUPTED = "interrupted; a change that was already written stays in effect"
 _USUAL_REMEDIES = {
     Exit.NOT_CONNECTED: "if this node is stopped, start it: ha cluster start",

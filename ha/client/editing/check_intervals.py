@@ -11,7 +11,7 @@ from lxml.etree import _Element as Element
 
 from ha.client.editing import fence_guard
 from ha.client.editing.definitions import with_added
-from ha.client.editing.operations import Operations, SharedOperations, interval_of, role_of
+from ha.client.editing.operation_elements import Operations, SharedOperations, interval_of, role_of
 from ha.config.agents import Catalog
 from ha.config.form.check_intervals import shortened, stored_check
 from ha.config.form.resources import FENCE_CLASS

@@ -13,7 +13,7 @@ from collections.abc import Iterable
 from lxml import etree
 from lxml.etree import _Element as Element
 
-from ha.client.editing.operations import Operations, interval_of, pairs_named, remove
+from ha.client.editing.operation_elements import Operations, interval_of, pairs_named, remove
 from ha.client.editing.values import META
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit

@@ -2,8 +2,10 @@
 """Plans: a change of the configuration, and the actions that it causes. `ha.client.changes` is the entry point.
 
 model           a plan and its file
+current         the CIB from which it starts
 edits           a change made on a copy of the CIB, by a command or an editor
 isolation       runs that command away from the cluster, with `sandbox` and `pcs`
+patches         the change as a patch
 differences     the change in terms of resources, constraints and options
 planning        puts the writes and their actions together
 deletion        stops deleted resources before they are removed

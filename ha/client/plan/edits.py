@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Lets an editor or a command change a copy of the CIB, and turns the result into a patch."""
+"""Lets an editor or a command change a copy of the CIB."""
 
 from __future__ import annotations
 
@@ -15,16 +15,8 @@ from pathlib import Path
 from typing import IO
 
 from lxml import etree
-from msgspec import Struct
 
 from ha.cib.language.parse import parse_own
-from ha.cib.language.refusal import Refusal
-from ha.cib.model.diff import diff_of
-from ha.cib.model.document import Document
-from ha.cib.model.edit import PASSING_ATTRIBUTES
-from ha.cib.model.validated_write import apply_write
-from ha.cib.msg import Write
-from ha.cib.schema import load as load_schema
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
 from ha.client.plan.isolation import may_be_interactive, run_on_copy
@@ -32,7 +24,6 @@ from ha.client.plan.model import PlanError
 from ha.client.source.xml_input import read_file
 from ha.root import Root
 
-REQUEST_ID = "ha-plan"
 _WARNING = re.compile(r"^(?:\S+: )?warning: *(.*(?:\n[ \t]+.*)*)", re.IGNORECASE | re.MULTILINE)
 """Matches a tool's warning, with its indented continuation lines."""
 
@@ -108,52 +99,3 @@ def from_file(path: Path) -> bytes:
         return read_file(path)
     except SourceError as error:
         raise PlanError(error.code, str(error)) from error
-
-
-class Edit(Struct, frozen=True):
-    """A change of the CIB, both as a patch and as its result."""
-
-    revision: str
-    """The version of the CIB before the change."""
-    patch: str
-    """A v2 diff, or "" if nothing changes."""
-    cib: bytes
-    """The CIB after the patch."""
-
-
-def edit_between(before: bytes, after: bytes) -> Edit:
-    """Return the change from `before` to `after`. Raises PlanError if no patch expresses it or it would be refused."""
-    with PlanError.wrapping(Refusal, prefix="the cluster would refuse it: "):
-        old, new = Document.from_bytes(before), Document.from_bytes(after)
-        revision = str(old.version)
-        if (new.version.admin_epoch, new.version.epoch) < (old.version.admin_epoch, old.version.epoch):
-            raise PlanError(
-                Exit.OLD,
-                f"the copy is of revision {new.version}, and the cluster's CIB is at {revision}: change a new copy, or "
-                "the plan would take back what was changed since",
-            )
-        _copy_version_attributes(old.root, new.root)
-        diff = diff_of(old, new)
-        if diff is None:
-            raise PlanError(Exit.DATA_ERROR, "cannot express the change as a patch: ", "give the changed elements ids")
-        if diff.find("change") is None:
-            return Edit(revision, "", before)
-        if any(_is_status(change) for change in diff.iterchildren("change")):
-            raise PlanError(Exit.DATA_ERROR, "the change touches the status, which only the cluster itself writes")
-        patch = etree.tostring(diff, encoding="unicode")
-        apply_write(old, Write(request_id=REQUEST_ID, operation="patch", xml=patch), load_schema())
-        return Edit(revision, patch, old.snapshot().to_bytes())
-
-
-def _copy_version_attributes(old: etree._Element, new: etree._Element) -> None:
-    """Copy the version counters and write stamps from `old` to `new`, because the cluster sets those itself."""
-    for name in PASSING_ATTRIBUTES:
-        if (value := old.get(name)) is not None:
-            new.set(name, value)
-        else:
-            new.attrib.pop(name, "")
-
-
-def _is_status(change: etree._Element) -> bool:
-    path = change.get("path") or ""
-    return path == "/cib/status" or path.startswith("/cib/status/")

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from ha.cib.language.parse import parse_own
 from ha.cib.model.version import version_of
 from ha.client.exit_codes import Exit
-from ha.client.plan import deletion, deviations, edits, handover
+from ha.client.plan import deletion, deviations, handover, patches
 from ha.client.plan.model import Difference, Forecast, Plan, PlanError, Preparation, Step, configured_name
 from ha.client.plan.prediction import Prediction, predict
 from ha.pe import view
@@ -68,13 +68,13 @@ class Planner:
         differences = self._describe(self._before, shown) if edit.patch else ()
         return replace(self._plan(edit, stop_first, seen, writes=1), differences=differences)
 
-    def _edit(self, after: Element, running: Collection[str]) -> tuple[edits.Edit, tuple[str, ...]]:
+    def _edit(self, after: Element, running: Collection[str]) -> tuple[patches.Edit, tuple[str, ...]]:
         """Return the change to `after` that keeps the running deleted resources, and the ids of what it keeps."""
         kept = copy.deepcopy(after) if running else after
         stop_first = deletion.keep_disabled(self._before, kept, set(running)) if running else ()
-        return edits.edit_between(self._text, etree.tostring(kept)), stop_first
+        return patches.edit_between(self._text, etree.tostring(kept)), stop_first
 
-    def _plan(self, edit: edits.Edit, stop_first: tuple[str, ...], seen: Prediction, writes: int) -> Plan:
+    def _plan(self, edit: patches.Edit, stop_first: tuple[str, ...], seen: Prediction, writes: int) -> Plan:
         forecast = None
         if edit.patch and seen.end is not None:
             is_busy = self._before.find(f"status//lrm_rsc_op[@op-status='{_PENDING}']") is not None
@@ -114,14 +114,14 @@ class Planner:
         changed.set("epoch", disabled.get("epoch", "0"))
         preparation = Preparation(
             resources=tuple(leaving), patch=disabling.patch, configuration=configuration_digest(disabled),
-            completion=edits.edit_between(disabling.cib, etree.tostring(changed)).patch,
+            completion=patches.edit_between(disabling.cib, etree.tostring(changed)).patch,
         )  # fmt: skip
         plan = self._plan(edit, stop_first, seen, writes=1 + bool(disabling.patch))
         return replace(plan, differences=direct.differences, preparation=preparation)
 
     def _first_write(
         self, cluster: Cluster, after: Element, leaving: list[str], deleted: list[str], stopped: set[str]
-    ) -> tuple[edits.Edit, Prediction]:
+    ) -> tuple[patches.Edit, Prediction]:
         """Return the first write and its actions. It disturbs as few other resources as it can.
 
         `stopped` names the resources that the change stops in any case.
@@ -129,7 +129,7 @@ class Planner:
 
         def tried(names: list[str], alone: Collection[str] = (), sticky: Iterable[str] = ()) -> _Trial:
             cib = handover.with_disabled(self._before, names, alone=alone, sticky=sticky)
-            edit = edits.edit_between(self._text, etree.tostring(cib))
+            edit = patches.edit_between(self._text, etree.tostring(cib))
             return edit, predict(edit.cib, self._now_s)
 
         def followers(trial: _Trial) -> set[str]:
@@ -160,7 +160,7 @@ class Planner:
         return view.view_of(cib, self._now_s)
 
 
-_Trial = tuple[edits.Edit, Prediction]
+_Trial = tuple[patches.Edit, Prediction]
 
 
 def _references(cib: Element) -> set[str | None]:

@@ -22,7 +22,7 @@ from lxml.etree import _Element as Element
 from msgspec import Struct
 
 from ha.client.editing import fence_guard
-from ha.client.editing.operations import Operations, interval_of, remove, role_of
+from ha.client.editing.operation_elements import Operations, interval_of, remove, role_of
 from ha.client.editing.values import META, TRIAL_ID_PREFIX
 from ha.pe.model.operation_rules import TRIAL, TRIAL_END, is_enabled
 

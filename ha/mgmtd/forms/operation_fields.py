@@ -12,7 +12,7 @@ from ha.cib.language import tolerance
 from ha.cib.model.document import attributes_of
 from ha.cib.schema.attribute_types import attribute_type
 from ha.client.editing import fence_guard
-from ha.client.editing.operations import Operations, interval_of, pairs_named, role_of
+from ha.client.editing.operation_elements import Operations, interval_of, pairs_named, role_of
 from ha.client.editing.values import META
 from ha.client.errors import ClientError
 from ha.config.agents import Action, Metadata

@@ -18,7 +18,9 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from ha.cli import entry
-from ha.cli.ha.cluster import VERBS
+from ha.cli.ha.cluster import VERBS as CLUSTER_VERBS
+from ha.cli.ha.node import VERBS as NODE_VERBS
+from ha.cli.ha.resource import VERBS as RESOURCE_VERBS
 from ha.cli.ha.root_group import LazyGroup
 from ha.playground import control
 from ha.toolsd.calls import is_served
@@ -28,7 +30,8 @@ PLAIN_CALL = re.compile(r"ha((?: [\w=:/.,@%+-]+)+)(?: +#.*)?")
 """A command line of `ha` in which a shell would only split the words and drop the comment."""
 
 _FORKS = multiprocessing.get_context("forkserver")
-_FORKS.set_forkserver_preload([__name__, *(module for module, *_ in (*LazyGroup.COMMANDS.values(), *VERBS.values()))])
+_TABLES = (LazyGroup.COMMANDS, CLUSTER_VERBS, NODE_VERBS, RESOURCE_VERBS)
+_FORKS.set_forkserver_preload([__name__, *(module for table in _TABLES for module, *_ in table.values())])
 
 
 def run_ha(

@@ -51,7 +51,7 @@ def test_only_a_real_run_changes_the_cib(file, line):
 
 @pytest.mark.parametrize("group", ["resource", "constraint", "node", "fencing", "keys", "membership"])
 def test_every_verb_has_an_example(group):
-    for verb in main.get_command(None, group).commands:
+    for verb in main.get_command(None, group).list_commands(None):
         assert f"  ha {group} {verb}" in ha(f"{group} {verb} --help").partition("Example")[2]
 
 

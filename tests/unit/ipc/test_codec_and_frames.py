@@ -7,13 +7,14 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ha.ipc import codec
+from ha.ipc import codec, messages
 from ha.ipc.frames import FrameError, FrameReader, frame
 from ha.ipc.links import DIALS, GATEWAYD, WITHOUT_CRM, WORKERS, allowed, linked
 from ha.lrm.msg import Resource, RunOperation
 from ha.rmd.msg import StartWorker
 
 LIMIT = 1000
+both_decoders = pytest.mark.parametrize("decode", [codec.decode, messages.decode], ids=["daemon", "command"])
 
 
 def test_every_message_has_a_tag_of_its_own() -> None:
@@ -22,35 +23,39 @@ def test_every_message_has_a_tag_of_its_own() -> None:
     assert all(isinstance(tag, str) and "." in tag for tag in tags)
 
 
-def test_a_message_round_trips() -> None:
+@both_decoders
+def test_a_message_round_trips(decode) -> None:
     order = RunOperation(
         resource=Resource(id="web", agent_class="ocf", agent_type="Dummy", provider="heartbeat"),
         operation="start", timeout_ms=20_000, parameters={"state": "/a b"},
     )  # fmt: skip
-    assert codec.decode(codec.encode(order)) == order
+    assert decode(codec.encode(order)) == order
 
 
-def test_unknown_fields_are_ignored_and_unknown_types_refused() -> None:
+@both_decoders
+def test_unknown_fields_are_ignored_and_unknown_types_refused(decode) -> None:
     import msgspec
 
     newer = msgspec.msgpack.encode({"t": "rmd.StartWorker", "worker": "pengine", "colour": "red"})
-    assert codec.decode(newer) == StartWorker(worker="pengine")
+    assert decode(newer) == StartWorker(worker="pengine")
     with pytest.raises(codec.CodecError, match=r"rmd\.Explode"):
-        codec.decode(msgspec.msgpack.encode({"t": "rmd.Explode"}))
+        decode(msgspec.msgpack.encode({"t": "rmd.Explode"}))
 
 
+@both_decoders
 @given(st.binary(max_size=300))
-def test_garbage_is_refused_with_one_error(data: bytes) -> None:
+def test_garbage_is_refused_with_one_error(decode, data: bytes) -> None:
     with pytest.raises(codec.CodecError):
-        codec.decode(data)
+        decode(data)
 
 
+@both_decoders
 @given(st.data())
-def test_a_mutated_message_decodes_or_is_refused(data: st.DataObject) -> None:
+def test_a_mutated_message_decodes_or_is_refused(decode, data: st.DataObject) -> None:
     good = bytearray(codec.encode(StartWorker(worker="pengine")))
     good[data.draw(st.integers(0, len(good) - 1))] = data.draw(st.integers(0, 255))
     try:
-        again = codec.decode(bytes(good))
+        again = decode(bytes(good))
     except codec.CodecError:
         return
     assert isinstance(again, codec.MESSAGES)
