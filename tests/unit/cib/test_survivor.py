@@ -84,21 +84,38 @@ def test_a_change_without_effect_keeps_its_place(pair):
     assert pair.codes(*writes) == [0, 0] and pair.value() == ""
 
 
+def versioned(pair, operation, name):
+    """Ask for a new resource with a write that names the present version."""
+    xml = pair.text.replace("<resources/>", f"<resources>{RESOURCE.replace('db', name)}</resources>")
+    if operation == "patch":
+        version = " ".join(f'{key}="{value}"' for key, value in etree.fromstring(xml).items() if value.isdigit())
+        create = f'<change operation="create" path="/cib/configuration/resources" position="0">{RESOURCE}</change>'
+        xml = f'<diff format="2"><version><source {version}/></version>{create.replace("db", name)}</diff>'
+    return pair.ask(operation, xml=xml)
+
+
 @pytest.mark.parametrize("operation", ["replace", "patch"])
 def test_a_write_that_names_the_version_outlasts_the_fencing_but_not_another_change(pair, operation):
-    def versioned(name):
-        xml = pair.text.replace("<resources/>", f"<resources>{RESOURCE.replace('db', name)}</resources>")
-        if operation == "patch":
-            version = " ".join(f'{key}="{value}"' for key, value in etree.fromstring(xml).items() if value.isdigit())
-            create = f'<change operation="create" path="/cib/configuration/resources" position="0">{RESOURCE}</change>'
-            xml = f'<diff format="2"><version><source {version}/></version>{create.replace("db", name)}</diff>'
-        return pair.ask(operation, xml=xml)
-
-    writes = [versioned("first"), versioned("second")]
+    writes = [versioned(pair, operation, "first"), versioned(pair, operation, "second")]
     pair.node_state("n1", "offline")
     pair.gain_quorum()
     assert pair.codes(*writes) == [0, 103]
     assert 'id="first"' in pair.text and 'crmd="offline"' in pair.text
+
+
+@pytest.mark.parametrize("operation", ["replace", "patch"])
+@pytest.mark.parametrize("writer", ["n1", "n2"])
+def test_a_held_change_is_refused_if_the_peer_returns_with_another_configuration(pair, operation, writer):
+    held = versioned(pair, operation, "stale")
+    pair.view("n2", quorate=True)
+    pair.settle(1)
+    pair.option("n2", "note", "newer")
+    pair.settle(1)
+    assert pair.codes(held) == [None]
+    pair.view("n1", "n2", writer=writer)
+    pair.settle(1)
+    assert pair.codes(held) == [103]
+    assert 'id="stale"' not in pair.text and pair.value() == "newer"
 
 
 def test_nothing_else_queues_behind_a_waiting_change():
