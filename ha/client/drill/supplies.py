@@ -15,13 +15,14 @@ from itertools import pairwise
 
 from msgspec import Struct
 
+from ha.config.validation.parameter_values import ADDRESS_PARAMETERS
 from ha.pe.core.configuration.operations import parameters
 from ha.pe.model.cluster import Cluster, Node, Resource
 from ha.pe.model.resource import with_descendants
 from ha.pe.model.roles import Role
 from ha.pe.view import primitives
 
-_ADDRESSES = frozenset({"Address", "IPaddr", "IPaddr2", "IPv6addr"})
+_ADDRESSES = frozenset(ADDRESS_PARAMETERS)
 _CREATE_NOTHING = frozenset({"Dummy", "MailTo", "SendArp", "ethmonitor", "ping", "pingd", "portblock"})
 _ON_DEVICES = _ADDRESSES | {
     "Filesystem", "IPsrcaddr", "LVM", "LVM-activate", "Raid1", "Route", "ZFS", "crypt", "drbd", "iSCSILogicalUnit",

@@ -21,7 +21,7 @@ from ha.config.validation.tree import Pair, Tree, label
 from ha.lib.masking import is_secret_name
 from ha.runner.secrets import MAGIC
 
-ADDRESS_PARAMETERS = {"IPaddr": "ip", "IPaddr2": "ip", "IPv6addr": "ipv6addr"}
+ADDRESS_PARAMETERS = {"Address": "ip", "IPaddr": "ip", "IPaddr2": "ip", "IPv6addr": "ipv6addr"}
 """The OCF agents that put an address on an interface, and the parameter that has it."""
 Address = ipaddress.IPv4Address | ipaddress.IPv6Address
 
@@ -52,7 +52,7 @@ def parameter_value_findings(tree: Tree, catalog: Catalog) -> Iterator[Finding]:
                 yield from _address(label(resource), pair)
             elif address is not None and pair.name == "cidr_netmask":
                 ip = parse_address(tree.values(resource, PARAMETERS).get(address, ""))
-                yield from _netmask(label(resource), pair, 128 if ip is None else ip.max_prefixlen)
+                yield from _netmask(label(resource), pair, agent, 128 if ip is None else ip.max_prefixlen)
             elif pair.name in declared and not is_secret_name(pair.name, metadata.secret_parameters):
                 yield from _typed(label(resource), pair, agent, declared[pair.name])
 
@@ -67,9 +67,11 @@ def _address(resource: str, pair: Pair) -> Iterator[Finding]:
         yield _finding(resource, pair, text, f"write {pair.name}={address} and cidr_netmask={prefix or 24}")
 
 
-def _netmask(resource: str, pair: Pair, bits: int) -> Iterator[Finding]:
+def _netmask(resource: str, pair: Pair, agent: Agent, bits: int) -> Iterator[Finding]:
     is_length = re.fullmatch("[0-9]{1,3}", pair.value) is not None and 0 < int(pair.value) <= bits
-    if not is_length and not isinstance(parse_address(pair.value), ipaddress.IPv4Address):
+    # Only the agents of resource-agents also take a mask such as 255.255.255.0.
+    is_mask = agent.type != "Address" and isinstance(parse_address(pair.value), ipaddress.IPv4Address)
+    if not is_length and not is_mask:
         text = f"cidr_netmask={pair.value} is not a prefix length, so the resource will not start"
         yield _finding(resource, pair, text, f"write a number from 1 to {bits}, such as 24")
 
