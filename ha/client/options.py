@@ -12,6 +12,7 @@ from collections.abc import Iterable, Mapping
 from msgspec import Struct
 
 from ha.cib.language.acceptances import is_acceptance
+from ha.cib.language.meta_attributes import RESOURCE_META
 from ha.cib.language.option_sets import cluster_options
 from ha.cib.language.options import BY_NAME, ClusterOptions
 from ha.client import changes
@@ -22,7 +23,6 @@ from ha.client.proposals import Proposal, Proposer, proposes, readable_configura
 from ha.client.source.option_pairs import OptionPairs
 from ha.config.cluster_options import BY_ANY_NAME, CLUSTER_OPTIONS, ClusterOption
 from ha.config.spelling import did_you_mean, nearest
-from ha.config.validation.attributes import RESOURCE_META
 from ha.root import Root
 
 

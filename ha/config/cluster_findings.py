@@ -6,11 +6,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ha.cib.language.invalid_values import invalid_values
+from ha.cib.language.meta_attributes import LIMITS
 from ha.config.cluster_options import KNOWN_NAMES
 from ha.config.spelling import nearest, with_suggestion
 from ha.config.validation.constraints import colocated_tags
 from ha.config.validation.finding import Finding
-from ha.lrm.model.limits import LIMITS, LimitError, read_limits
+from ha.lrm.model.limits import LimitError, read_limits
 from ha.pe.model.cluster import Cluster, Resource
 from ha.pe.model.resource import with_descendants
 from ha.pe.model.roles import Role, parse_role

@@ -3,8 +3,15 @@
 
 from __future__ import annotations
 
+from ha.cib.language.meta_attribute import Topic
+from ha.cib.language.meta_attributes import (
+    ALERT_META,
+    ALL_META,
+    OPERATION_META,
+    RESOURCE_META,
+    about,
+)
 from ha.cib.language.options import OPTIONS
-from ha.config.validation.attributes import ALERT_META, OPERATION_META, RESOURCE_META
 from ha.config.validation.parameters import EVERY_FENCE_DEVICE
 
 SETTINGS = frozenset({
@@ -31,12 +38,10 @@ SUBJECTS = SETTINGS | CTS_TESTS | CHAPTERS
 
 _WITHOUT_SCENARIO = {
     "an extension that Pacemaker lacks": (
-        "check-command", "check-failures", "check-http", "check-tcp", "check-timeout", "on-fail-when-enabled", "trial",
-        "check-host", "check-status", "tolerate-timeouts",
-        "cpu-quota", "enforce-ticket-expiry", "fence-absent-peer", "fencing-disarmed-until", "fencing-drill-interval",
-        "fencing-mass-hold", "fencing-mass-limit", "kill-if-stop-fails", "memory-max", "takeover-grace", "tasks-max",
-        "detect-power-off", "preflight-command", "preflight-same", "preflight-timeout", "resource-drill-interval",
-        "requires-link",
+        *(row.name for row in ALL_META if row.loss is not None), *about(Topic.CHECK, Topic.PREFLIGHT),
+        "kill-if-stop-fails", "on-fail-when-enabled", "trial",
+        "enforce-ticket-expiry", "fence-absent-peer", "fencing-disarmed-until", "fencing-drill-interval",
+        "fencing-mass-hold", "fencing-mass-limit", "takeover-grace", "resource-drill-interval",
     ),
     "newer than the Pacemaker 2.1.5 that records the outcomes": ("fence-remote-without-quorum", "node-pending-timeout"),
     "no daemon acts on it": ("cluster-infrastructure", "dc-version", "description", "external-ip"),

@@ -18,20 +18,25 @@ from urllib.parse import SplitResult, urlsplit
 
 from msgspec import Struct
 
+from ha.cib.language.meta_attribute import Topic
+from ha.cib.language.meta_attributes import (
+    RESOURCE_META,
+    about,
+)
 from ha.cib.language.values import exact_milliseconds
 from ha.lib.masking import mask
 
 KINDS = ("http", "tcp", "command")
 HTTP_KEYS = ("host", "status")
-ATTRIBUTES = {key: f"check-{key}" for key in (*KINDS, *HTTP_KEYS, "timeout", "failures")}
+ATTRIBUTES = {name.removeprefix("check-"): name for name in about(Topic.CHECK)}
 """The meta attribute for each key of `check` in YAML."""
 IN_OPERATION = "ha_check"
 """The meta attribute of an operation that holds the encoded check."""
 IN_OPERATION_WITH_HTTP_KEYS = "ha_http_check"
 """It takes the place of IN_OPERATION for a check with one of HTTP_KEYS."""
 OPERATION_ATTRIBUTES = (IN_OPERATION, IN_OPERATION_WITH_HTTP_KEYS)
-DEFAULT_TIMEOUT_MS = 5_000
-DEFAULT_FAILURES = 3
+DEFAULT_TIMEOUT_MS = RESOURCE_META["check-timeout"].default_ms
+DEFAULT_FAILURES = int(RESOURCE_META["check-failures"].default)
 MAX_TIMEOUT_MS = 3_600_000
 
 _EXPECTED = {

@@ -13,16 +13,31 @@ from typing import NamedTuple
 from ha.cib.language import value_types as types
 from ha.cib.language.attribute_sets import pairs
 from ha.cib.language.element import Element, attribute_values
+from ha.cib.language.meta_attributes import (
+    ALERT_META,
+    OPERATION_META,
+    RESOURCE_META,
+    Table,
+)
 from ha.cib.language.options import BY_NAME
 from ha.cib.language.references import References
 from ha.cib.language.value_types import ValueType
 
 MAX_SHOWN_CHARACTERS = 80
 
+
+def _value_types(table: Table) -> Mapping[str, ValueType]:
+    return {name: row.type.valid for name, row in table.items() if row.type.valid is not None}
+
+
 _SETS = ("cluster_property_set", "meta_attributes", "instance_attributes", "utilization")
 _RESOURCES = ("primitive", "template", "group", "clone", "master", "bundle")
 _CLUSTER_OPTIONS = {name: option.kind.valid for name, option in BY_NAME.items()}
-_TYPED_TAGS = frozenset(("expression", *types.XML_ATTRIBUTES))
+_RESOURCE_TYPES = _value_types(RESOURCE_META)
+_OPERATION_TYPES = _value_types(OPERATION_META)
+_ALERT_TYPES = _value_types(ALERT_META)
+_XML_ATTRIBUTES = {"op": _OPERATION_TYPES, **types.XML_ATTRIBUTES}
+_TYPED_TAGS = frozenset(("expression", *_XML_ATTRIBUTES))
 _COMPARED_AS = {"integer": types.INTEGER, "number": types.NUMBER, "version": types.VERSION}
 
 
@@ -102,11 +117,11 @@ class _Checker:
         elif set_tag == "instance_attributes":
             table = self._parameter_types(holder)
         elif holder.tag in ("op", "op_defaults"):
-            table = types.OPERATION
+            table = _OPERATION_TYPES
         elif holder.tag in ("alert", "recipient"):
-            table = types.ALERT_META
+            table = _ALERT_TYPES
         elif holder.tag in (*_RESOURCES, "rsc_defaults"):
-            table = types.RESOURCE_META
+            table = _RESOURCE_TYPES
         return table.get
 
     def _parameter_types(self, resource: Element) -> Mapping[str, ValueType]:
@@ -130,7 +145,7 @@ def _attribute_types(element: Element) -> Mapping[str, ValueType]:
     if element.tag == "expression" and element.get("value-source", "literal") == "literal":
         compared_as = _COMPARED_AS.get(element.get("type", ""))
         return {} if compared_as is None else {"value": compared_as}
-    return {"score": types.SCORE, **types.XML_ATTRIBUTES.get(element.tag, {})}
+    return {"score": types.SCORE, **_XML_ATTRIBUTES.get(element.tag, {})}
 
 
 def _check(holder: Element, place: str, name: str, value: str, value_type: ValueType | None) -> Iterator[InvalidValue]:

@@ -12,11 +12,16 @@ from collections.abc import Mapping
 from msgspec import Struct
 
 from ha.cib.language.checks import CheckError, check_from
+from ha.cib.language.meta_attribute import Topic
+from ha.cib.language.meta_attributes import (
+    RESOURCE_META,
+    about,
+)
 from ha.cib.language.values import exact_milliseconds
 
-ATTRIBUTES = {key: f"preflight-{key}" for key in ("command", "same", "timeout")}
+ATTRIBUTES = {name.removeprefix("preflight-"): name for name in about(Topic.PREFLIGHT)}
 """The meta attribute for each key of `preflight` in YAML."""
-DEFAULT_TIMEOUT_MS = 20_000
+DEFAULT_TIMEOUT_MS = RESOURCE_META["preflight-timeout"].default_ms
 MAX_TIMEOUT_MS = 300_000
 MAX_PATHS = 32
 MAX_PATH_LENGTH = 1_024

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The types of the CIB's values, and the type that each known name has.
+"""The types of the CIB's values, and the type of each known name that is not an option or a meta attribute.
 
 The readers in `values`, `scores` and `dates` are as lenient as Pacemaker's, so that a configuration keeps its meaning.
 The types here are strict: they accept a text only if all of it is understood.
@@ -12,7 +12,7 @@ import re
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
-from ha.cib.language import dates, scores, tolerance, values
+from ha.cib.language import dates, scores, values
 
 
 class ValueType(NamedTuple):
@@ -31,7 +31,7 @@ def or_word(word: str, other: ValueType) -> ValueType:
     return ValueType(f"{word}, or {other.expected}", lambda text: text.lower() == word or other.accepts(text))
 
 
-def _or_default(other: ValueType) -> ValueType:
+def or_default(other: ValueType) -> ValueType:
     """Also accept the obsolete word "default", without recommending it."""
     return ValueType(other.expected, or_word("default", other).accepts, other.words)
 
@@ -74,27 +74,6 @@ def _all(value_type: ValueType, names: str) -> dict[str, ValueType]:
     return dict.fromkeys(names.split(), value_type)
 
 
-RESOURCE_META: Mapping[str, ValueType] = {
-    **_all(
-        BOOLEAN, "allow-migrate allow-unhealthy-nodes collocated critical globally-unique interleave notify ordered"
-    ),
-    **_all(BOOLEAN, "detect-power-off promotable remote-allow-migrate"),
-    **_all(_or_default(BOOLEAN), "is-managed maintenance"),
-    **_all(SCORE, "migration-threshold priority"),
-    "resource-stickiness": _or_default(SCORE),
-    **_all(COUNT, "clone-max clone-min clone-node-max master-max master-node-max promoted-max promoted-node-max"),
-    "remote-port": COUNT,
-    "requires-link": LINK,
-    **_all(DURATION, "failure-timeout remote-connect-timeout"),
-}
-
-OPERATION: Mapping[str, ValueType] = {
-    **_all(DURATION, "interval start-delay timeout"),
-    **_all(BOOLEAN, "allow-migrate enabled kill-if-stop-fails record-pending"),
-    "interval-origin": DATE,
-    tolerance.NAME: ValueType(tolerance.EXPECTED, tolerance.is_valid),
-}
-
 FENCE_ACTIONS = ("reboot", "off", "on", "list", "monitor", "status")
 FENCE_DEVICE: Mapping[str, ValueType] = {
     **{f"pcmk_{action}_timeout": DURATION for action in FENCE_ACTIONS},
@@ -107,8 +86,6 @@ FENCE_DEVICE: Mapping[str, ValueType] = {
 
 REMOTE_CONNECTION: Mapping[str, ValueType] = {"port": COUNT, "reconnect_interval": DURATION}
 
-ALERT_META: Mapping[str, ValueType] = {"enabled": BOOLEAN, "timeout": DURATION}
-
 NODE_ATTRIBUTES: Mapping[str, ValueType] = {
     **_all(BOOLEAN, "maintenance resource-discovery-enabled standby"),
     "terminate": ValueType("true, false or a Unix time", lambda text: BOOLEAN.accepts(text) or INTEGER.accepts(text)),
@@ -116,7 +93,6 @@ NODE_ATTRIBUTES: Mapping[str, ValueType] = {
 
 _CONTAINER = _all(COUNT, "masters promoted-max replicas replicas-per-host")
 XML_ATTRIBUTES: Mapping[str, Mapping[str, ValueType]] = {
-    "op": OPERATION,
     "op_expression": {"interval": DURATION},
     "date_expression": _all(DATE, "start end"),
     "date_spec": _all(RANGE, "years months monthdays hours minutes seconds yeardays weekyears weeks weekdays"),
@@ -127,4 +103,4 @@ XML_ATTRIBUTES: Mapping[str, Mapping[str, ValueType]] = {
     "network": {"add-host": BOOLEAN, "control-port": COUNT},
     **dict.fromkeys(("docker", "podman", "rkt"), _CONTAINER),
 }
-"""The types of XML attributes, by tag and name. In addition, every attribute named `score` is a score."""
+"""The types of XML attributes, by tag and name, except those of <op>. Every attribute named `score` is a score."""

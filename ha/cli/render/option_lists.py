@@ -10,11 +10,10 @@ from lxml import etree
 from msgspec.structs import replace
 
 from ha.cib.language.device_parameters import Parameter
+from ha.cib.language.meta_attributes import PRIMITIVE_META
 from ha.cib.language.options import OPTIONS, ClusterOptions
-from ha.cib.language.primitive_meta import PRIMITIVE_META
 from ha.cli.render.api_form import Addition, installed_form
 from ha.cli.render.option_metadata import fence_devices, parameter_element, resource_agent, under_each_name
-from ha.lrm.model.limits import LIMITS
 
 _GENERATED = (ClusterOptions.dc_version, ClusterOptions.cluster_infrastructure, ClusterOptions.have_watchdog)
 
@@ -39,9 +38,7 @@ def _cluster_options() -> Iterator[Parameter]:
 
 
 def _primitive_meta() -> Iterator[Parameter]:
-    yield from PRIMITIVE_META
-    for name in LIMITS:
-        yield Parameter(name, "string", "", "A limit for the processes of the agent (an extension)", is_advanced=True)
+    return (row.as_parameter() for row in PRIMITIVE_META.values() if row.is_offered)
 
 
 def _fencing_parameters() -> Iterator[Parameter]:

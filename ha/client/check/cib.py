@@ -21,6 +21,7 @@ from ha.client.source.member_reports import MemberReport, member_reports
 from ha.config.agents import Catalog
 from ha.config.cluster_findings import constraint_errors, fences, fences_by_watchdog, value_errors
 from ha.config.validation import validator
+from ha.config.validation.attributes import META_WORDS
 from ha.config.validation.finding import Finding as ValidationFinding
 from ha.pe.core.status.failcounts import base_name
 from ha.pe.explain.order_cycles import order_cycles
@@ -30,7 +31,7 @@ from ha.root import Root
 
 POLICY = ClusterOptions.no_quorum_policy.name
 PREVENT_A_START = ("agent", "missing-parameter")
-NOT_IN_VALUE_ERRORS = ("multiple-active", "requires", *preflight.ATTRIBUTES.values())
+NOT_IN_VALUE_ERRORS = (*(META_WORDS.keys() - {"target-role"}), *preflight.ATTRIBUTES.values())
 
 
 def errors(root: Root, cluster: Cluster, catalog: Catalog) -> Iterator[Problem]:

@@ -13,7 +13,7 @@ from collections.abc import Collection, Mapping, Sequence
 from lxml import etree
 from lxml.etree import _Element as Element
 
-from ha.cib.language import tolerance
+from ha.cib.language.meta_attributes import OPERATION_META
 from ha.client.editing.definitions import Value, as_text, with_added
 from ha.client.editing.operation_elements import (
     Operations,
@@ -105,7 +105,7 @@ def _change_selected(operations: Operations, selector: str, values: Mapping[str,
 def _place_of(key: str) -> tuple[str, str]:
     """Return "params" or "meta" and the name in that set, for a key that is stored in one."""
     kind, _, name = key.partition(".")
-    return ("meta", key) if key == tolerance.NAME else (kind, name)
+    return ("meta", key) if key in OPERATION_META and OPERATION_META[key].is_yaml_key else (kind, name)
 
 
 def _unset(operation: Element, key: str) -> bool:

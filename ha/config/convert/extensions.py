@@ -8,18 +8,18 @@ from typing import Any
 
 from lxml import etree
 
-from ha.cib.language import checks, preflight, tolerance
 from ha.cib.language.acceptances import accepted_id, is_acceptance
+from ha.cib.language.meta_attribute import MetaAttribute, Topic
+from ha.cib.language.meta_attributes import (
+    ALL_META,
+)
 from ha.cib.language.option import Option
 from ha.cib.language.options import BY_NAME, ClusterOptions
-from ha.cib.language.required_links import REQUIRES_LINK
-from ha.cib.language.values import boolean
+from ha.cib.language.values import boolean, integer
 from ha.config.alert_parameters import FORMAT, FORMATS
 from ha.config.convert.model import Remarks
 from ha.lib.masking import STORED
 from ha.lrm.model.alerts import SHIPPED_NAMES
-from ha.lrm.model.limits import LIMITS
-from ha.stonith.model.configuration import DETECT_POWER_OFF
 
 OUR_OPTIONS: Mapping[Option[Any], str] = {
     ClusterOptions.takeover_grace_ms: "without fencing, Pacemaker recovers at once and risks split brain: configure "
@@ -41,6 +41,8 @@ _OUR_AGENTS = {
     "PostgreSQL": _LINK_TO_AGENT,
     "WebPage": "an agent of your own, or ocf:heartbeat:nginx or apache",
 }
+_META_WITH_LOSS = {row.name: row for row in ALL_META if row.loss is not None}
+_IGNORED_IN_DEFAULTS = (Topic.CHECK, Topic.PREFLIGHT, Topic.FENCE_DEVICE)
 
 
 def remark_on_option(pair: etree._Element, remarks: Remarks) -> bool:
@@ -89,37 +91,27 @@ def remark_on_agents(root: etree._Element, remarks: Remarks) -> None:
             remarks.lost(resource, f"Pacemaker does not include the agent {agent}", f"use {_OUR_AGENTS[agent]}")
 
 
-def remark_on_limits(root: etree._Element, remarks: Remarks) -> None:
+def remark_on_meta_attributes(root: etree._Element, remarks: Remarks) -> None:
+    """Report the meta attributes that turn on something that Pacemaker lacks."""
     for pair in root.iterfind("configuration//meta_attributes/nvpair"):
-        if pair.get("name") in LIMITS:
-            what = f"{pair.get('name')}={pair.get('value')}: Pacemaker does not limit what a resource uses"
-            remarks.lost(pair, what, "run the service as a systemd unit with that limit")
+        row = _META_WITH_LOSS.get(pair.get("name", ""))
+        if row is None or row.loss is None or not _turns_on(row, pair):
+            continue
+        setting = f"{row.name}={pair.get('value')}" if row.loss.shows_value else row.name
+        report = remarks.changed if row.loss.is_harmless else remarks.lost
+        report(pair, f"{setting}: {row.loss.effect}", row.loss.advice)
 
 
-def remark_on_checks(root: etree._Element, remarks: Remarks) -> None:
-    for pair in root.iterfind(f"configuration//meta_attributes/nvpair[@name='{tolerance.NAME}']"):
-        if tolerance.is_valid(value := pair.get("value", "")) and int(value):
-            what = f"{tolerance.NAME}={value}: Pacemaker ignores it, so a monitor's first timeout is a failure"
-            remarks.changed(pair, what, "raise the monitor's timeout")
-    for pair in root.iterfind("configuration/resources//meta_attributes/nvpair"):
-        if pair.get("name") in map(checks.ATTRIBUTES.get, checks.KINDS) and pair.get("value"):
-            what = f"{pair.get('name')}: Pacemaker ignores the check, so a start does not wait for it"
-            remarks.lost(pair, f"{what} and a hung service counts as healthy", "use an agent that tests the service")
-        elif pair.get("name") in map(preflight.ATTRIBUTES.get, ("command", "same")) and pair.get("value"):
-            remarks.changed(pair, f"{pair.get('name')}: Pacemaker ignores it, because it does not drill the standby")
-
-
-def remark_on_links(root: etree._Element, remarks: Remarks) -> None:
-    for pair in root.iterfind(f"configuration//meta_attributes/nvpair[@name='{REQUIRES_LINK}']"):
-        if pair.get("value"):
-            what = f"{REQUIRES_LINK}: Pacemaker ignores it, so the resource stays on a node whose cable is pulled"
-            remarks.lost(pair, what, "use a clone of ocf:heartbeat:ethmonitor with a location rule")
-
-
-def remark_on_power_off_detection(root: etree._Element, remarks: Remarks) -> None:
-    for pair in root.iterfind("configuration/resources//meta_attributes/nvpair"):
-        if pair.get("name") == DETECT_POWER_OFF and boolean(pair.get("value")):
-            remarks.changed(pair, f"{DETECT_POWER_OFF}: Pacemaker ignores it, and waits until corosync reports a loss")
+def _turns_on(row: MetaAttribute, pair: etree._Element) -> bool:
+    """Return False if the nvpair is empty, leaves a flag or number at its default, or is where nothing reads it."""
+    value = pair.get("value", "")
+    if row.topic in _IGNORED_IN_DEFAULTS and next(pair.iterancestors("resources"), None) is None:
+        return False
+    if row.type.name == "boolean":
+        return boolean(value) not in (None, boolean(row.default))
+    if row.type.name == "integer" and row.type.valid is not None:
+        return row.type.valid.accepts(value) and integer(value) != integer(row.default)
+    return bool(value)
 
 
 def remark_on_later_settings(root: etree._Element, remarks: Remarks) -> None:

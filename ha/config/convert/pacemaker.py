@@ -57,10 +57,7 @@ def convert(
         if [primitive.get(name) for name in ("class", "provider", "type")] == ["ocf", "heartbeat", "Address"]:
             _address(primitive, remarks)
     extensions.remark_on_agents(root, remarks)
-    extensions.remark_on_limits(root, remarks)
-    extensions.remark_on_checks(root, remarks)
-    extensions.remark_on_links(root, remarks)
-    extensions.remark_on_power_off_detection(root, remarks)
+    extensions.remark_on_meta_attributes(root, remarks)
     extensions.remark_on_later_settings(root, remarks)
     for node in list(root.iterfind("configuration/nodes/node")):
         _node(node, nodeids or {}, remarks)

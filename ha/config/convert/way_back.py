@@ -36,9 +36,7 @@ def examine(root: Root, cib: bytes) -> WayBack:
         extensions.remark_on_option(pair, remarks)
         extensions.remark_on_watchdog(pair, obstacles)
     extensions.remark_on_agents(copy, obstacles)
-    extensions.remark_on_limits(copy, remarks)
-    extensions.remark_on_checks(copy, remarks)
-    extensions.remark_on_links(copy, remarks)
+    extensions.remark_on_meta_attributes(copy, remarks)
     if newest_schema(schemas) < (3, 10):
         extensions.remark_on_later_settings(copy, remarks)
     return WayBack(tuple(obstacles.made), tuple(remarks.made))

@@ -1,13 +1,17 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Short forms of meta attributes: `check`, `preflight`, `requires-link`, and an operation's `tolerate-timeouts`."""
+"""Short forms of meta attributes: `check`, `preflight`, and those that the table marks with `is_yaml_key`."""
 
 from __future__ import annotations
 
 import shlex
 from collections.abc import Callable, Mapping
 
-from ha.cib.language import checks, preflight, tolerance
-from ha.cib.language.required_links import REQUIRES_LINK
+from ha.cib.language import checks, preflight
+from ha.cib.language.meta_attributes import (
+    OPERATION_META,
+    RESOURCE_META,
+)
+from ha.cib.language.value_types import ValueType
 from ha.config.form.attribute_sets import add_meta_pairs, text_pair
 from ha.config.form.drafts import Draft, Item
 from ha.config.form.fields import TEXT, Data, Element, Field, JsonSchema, Usage, one_or_many, record_of
@@ -115,12 +119,15 @@ class PreflightField(_MetaField):
 
 
 class _SingleMetaField(Field):
-    """A key that stands for the meta attribute of its name. It must follow the field `meta`."""
+    """A key that stands for the meta attribute of its name. It must follow the field `meta`.
+
+    With `valid`, an invalid value is a mistake in the file. Otherwise it is left to the validation of meta attributes.
+    """
 
     holds_text = True
 
-    def __init__(self, name: str) -> None:
-        self.keys, self._name = (name,), name
+    def __init__(self, name: str, valid: ValueType | None = None) -> None:
+        self.keys, self._name, self._valid = (name,), name, valid
 
     def read(self, entries: Mapping[str, Item], draft: Draft) -> None:
         if item := entries.get(self._name):
@@ -135,28 +142,16 @@ class _SingleMetaField(Field):
                 del data["meta"]
 
     def _text(self, item: Item) -> str:
-        return item.text()
-
-    def _fits(self, text: str) -> bool:
-        return bool(text)
-
-
-class LinkField(_SingleMetaField):
-    """The value of `requires-link` is validated as a meta attribute."""
-
-    def __init__(self) -> None:
-        super().__init__(REQUIRES_LINK)
-
-
-class ToleranceField(_SingleMetaField):
-    def __init__(self) -> None:
-        super().__init__(tolerance.NAME)
-
-    def _text(self, item: Item) -> str:
         count, text = item.mistake_count, item.text()
-        if item.mistake_count == count and not self._fits(text):
-            item.complain(f"invalid value {quoted(text)}: expected {tolerance.EXPECTED}")
+        if item.mistake_count == count and self._valid is not None and not self._valid.accepts(text):
+            item.complain(f"invalid value {quoted(text)}: expected {self._valid.expected}")
         return text
 
     def _fits(self, text: str) -> bool:
-        return tolerance.is_valid(text)
+        return bool(text) if self._valid is None else self._valid.accepts(text)
+
+
+RESOURCE_META_FIELDS = tuple(_SingleMetaField(name) for name, row in RESOURCE_META.items() if row.is_yaml_key)
+OPERATION_META_FIELDS = tuple(
+    _SingleMetaField(name, row.type.valid) for name, row in OPERATION_META.items() if row.is_yaml_key
+)

@@ -37,7 +37,7 @@ from ha.config.form.fields import (
     read_flag,
     record_of,
 )
-from ha.config.form.meta_fields import CheckField, LinkField, PreflightField, ToleranceField
+from ha.config.form.meta_fields import OPERATION_META_FIELDS, RESOURCE_META_FIELDS, CheckField, PreflightField
 from ha.config.form.mistakes import Mistake, Place, quoted
 
 FENCE_CLASS = "stonith"
@@ -92,7 +92,7 @@ class _Agent(Field):
 _OP = Kind(
     "op", Id(), *attributes("id-ref name"), Interval(),
     *attributes("timeout role on-fail start-delay interval-origin enabled record-pending requires prereq description"),
-    PARAMS, META, ToleranceField(), is_ordered=False,
+    PARAMS, META, *OPERATION_META_FIELDS, is_ordered=False,
 )  # fmt: skip
 _BLOCK = Kind("operations", Id(), Attribute("id-ref"), Children("operations", _OP))
 
@@ -242,13 +242,13 @@ class _Content(Field):
 
 _DESCRIPTION = Attribute("description")
 SETTINGS = (PARAMS, META, UTILIZATION, _Operations())
-_SHORT_FORMS = (CheckField(), PreflightField(), LinkField())
+_SHORT_FORMS = (CheckField(), PreflightField(), *RESOURCE_META_FIELDS)
 _PRIMITIVE = Kind(
     "primitive", implied_id(), _DESCRIPTION, _Agent(), Attribute("template"), *SETTINGS, *_SHORT_FORMS,
     needs=["agent|template"],
 )  # fmt: skip
 _TEMPLATE = Kind("template", implied_id(), _DESCRIPTION, _Agent(), *SETTINGS, *_SHORT_FORMS, needs=["agent"])
-_GROUP = Kind("group", implied_id(), _DESCRIPTION, PARAMS, META, LinkField(), _Members("group"))
+_GROUP = Kind("group", implied_id(), _DESCRIPTION, PARAMS, META, *RESOURCE_META_FIELDS, _Members("group"))
 
 _CONTAINER = attributes("image replicas replicas-per-host promoted-max masters run-command network options")
 _PORT = Kind("port-mapping", Id(), *attributes("port internal-port range"), id_words=["port", "@port", "@range"])

@@ -12,36 +12,26 @@ from fnmatch import fnmatchcase
 
 from msgspec.structs import replace
 
-from ha.cib.language import checks, preflight
-from ha.cib.language import value_types as types
 from ha.cib.language.acceptances import is_acceptance
 from ha.cib.language.element import Element, within
 from ha.cib.language.invalid_values import InvalidValue, invalid_configuration_values
-from ha.cib.language.primitive_meta import MULTIPLE_ACTIVE, REQUIRES, ROLES
+from ha.cib.language.meta_attributes import (
+    ALERT_META,
+    LIMITS,
+    OPERATION_META,
+    RESOURCE_META,
+)
 from ha.config.agents import Catalog
 from ha.config.cluster_options import KNOWN_NAMES
 from ha.config.spelling import VERY_SIMILAR, nearest
 from ha.config.validation.finding import Finding, Kind, Severity
 from ha.config.validation.tree import RESOURCE_TAGS, Pair, Tree, label
 from ha.config.without_effect import OPTIONS_OF_AGENTS
-from ha.lrm.model.limits import LIMITS, LimitError, read_limits
-from ha.pe.model.operation_rules import ON_FAIL_WHEN_ENABLED, TRIAL
+from ha.lrm.model.limits import LimitError, read_limits
+from ha.pe.model.operation_rules import TRIAL
 
 META = "meta_attributes"
-META_WORDS = {
-    "target-role": (*ROLES, "Master", "Slave"),
-    "multiple-active": MULTIPLE_ACTIVE,
-    "requires": REQUIRES,
-}
-RESOURCE_META = frozenset({
-    *types.RESOURCE_META, *META_WORDS, *LIMITS, "container", "container-attribute-target", "description", "external-ip",
-    "provides", "remote-addr", "remote-node", "restart-type", *checks.ATTRIBUTES.values(), TRIAL,
-    *preflight.ATTRIBUTES.values(),
-})  # fmt: skip
-OPERATION_META = frozenset({
-    *types.OPERATION, *LIMITS, "description", "on-fail", ON_FAIL_WHEN_ENABLED, "requires", "role", "OCF_CHECK_LEVEL",
-})  # fmt: skip
-ALERT_META = frozenset({*types.ALERT_META, "description", "timestamp-format"})
+META_WORDS = {name: (*row.type.words, *row.type.older_words) for name, row in RESOURCE_META.items() if row.type.words}
 _KNOWN_META = {
     **dict.fromkeys((*RESOURCE_TAGS, "rsc_defaults"), RESOURCE_META),
     **dict.fromkeys(("op", "op_defaults"), OPERATION_META),

@@ -13,6 +13,11 @@ from collections.abc import Iterator
 from ha.cib.language import checks
 from ha.cib.language import value_types as types
 from ha.cib.language.element import Element, within
+from ha.cib.language.meta_attribute import Topic
+from ha.cib.language.meta_attributes import (
+    PRIMITIVE_META,
+    about,
+)
 from ha.cib.language.option_sets import SET_TAG
 from ha.cib.language.options import BY_NAME, ClusterOptions
 from ha.cib.language.values import exact_milliseconds
@@ -28,7 +33,11 @@ _TOO_SHORT_MS = {
 }  # fmt: skip
 """A shorter duration than this was probably meant in seconds."""
 _OF_OPERATIONS = ("interval", "timeout", "start-delay")
-_OF_RESOURCES = ("failure-timeout", "remote-connect-timeout", checks.ATTRIBUTES["timeout"])
+_OF_RESOURCES = frozenset(
+    name
+    for name, row in (*PRIMITIVE_META.items(), *about(Topic.CHECK).items())
+    if row.type.name in ("duration", "timeout")
+)
 _OF_DEVICES = frozenset(name for name in types.FENCE_DEVICE if name.endswith("_timeout") or "_delay_" in name)
 _OF_OPTIONS = frozenset(name for name, option in BY_NAME.items() if option.kind.unit == "duration") | {
     *ClusterOptions.takeover_grace_ms.names

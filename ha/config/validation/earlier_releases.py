@@ -1,29 +1,31 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The errors that an earlier release did not know. They are warnings, so that its files and calls keep working.
 
-Every new rule that yields an error must be covered here, and so must every new option and meta attribute: a name that
-was merely unknown can become a misspelling of it, or have an invalid value.
+Every new rule that yields an error must be covered here, and so must every new option: a name that was merely unknown
+can become a misspelling of it, or have an invalid value. For a meta attribute, the column `since` of its table does so.
 """
 
 from __future__ import annotations
 
 from msgspec.structs import replace
 
-from ha.cib.language import checks, preflight, tolerance
+from ha.cib.language import checks
+from ha.cib.language.meta_attributes import (
+    ALL_META,
+)
 from ha.cib.language.options import ClusterOptions
-from ha.cib.language.required_links import REQUIRES_LINK
 from ha.config.alert_parameters import PARAMETERS
 from ha.config.validation.finding import Finding
 
 LATER_KINDS = frozenset({"constraint", "parameter-value"})
 """Release 0.2.0, the first that read YAML, had no findings of these kinds."""
 _OF_HTTP_CHECKS = tuple(checks.ATTRIBUTES[key] for key in checks.HTTP_KEYS)
-META_AFTER_0_3_0 = frozenset({*_OF_HTTP_CHECKS, *preflight.ATTRIBUTES.values(), tolerance.NAME, REQUIRES_LINK})
+META_AFTER_0_3_0 = frozenset(row.name for row in ALL_META if row.since > (0, 3))
 """The meta attributes that release 0.3.0 did not know. No option is needed here: the verbs refuse unknown ones."""
 LATER_NAMES = frozenset({
-    *checks.ATTRIBUTES.values(), "description", "detect-power-off", "on-fail-when-enabled", "trial",
+    *(row.name for row in ALL_META if row.since > (0, 2)),
     "crmd-finalization-timeout", "crmd-integration-timeout", "fence-absent-peer", "fencing-max-attempts",
-    "fencing-reaction", "fencing-watchdog-timeout", ClusterOptions.resource_drill_interval_ms.name, *META_AFTER_0_3_0,
+    "fencing-reaction", "fencing-watchdog-timeout", ClusterOptions.resource_drill_interval_ms.name,
 })  # fmt: skip
 """The options and meta attributes that release 0.2.0 did not know, or as `description`, not everywhere."""
 

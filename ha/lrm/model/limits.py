@@ -87,4 +87,4 @@ _READERS: dict[str, tuple[str, Callable[[str, str], str]]] = {
     "cpu-quota": ("cpu.max", _cpu),
     "tasks-max": ("pids.max", _tasks),
 }
-LIMITS = tuple(_READERS)
+"""The file and the reader for each of `ha.cib.language.meta_attributes.LIMITS`."""

@@ -9,9 +9,13 @@ from collections.abc import Collection, Iterable
 from lxml.etree import _Element as Element
 from msgspec.structs import replace
 
-from ha.cib.language import checks, preflight
+from ha.cib.language import meta_attributes
 from ha.cib.language.device_parameters import DEVICE, Parameter
-from ha.cib.language.primitive_meta import PRIMITIVE_META
+from ha.cib.language.meta_attribute import Topic
+from ha.cib.language.meta_attributes import (
+    PRIMITIVE_META,
+    Table,
+)
 from ha.client.editing.values import META, PARAMETERS
 from ha.config.agents import Agent, Metadata
 from ha.config.validation.parameters import needed_parameters
@@ -24,28 +28,7 @@ TAGS = {"params.": PARAMETERS, "meta.": META}
 UNFOLDED_PARAMETERS = 6
 """Resource agents list their main parameters first. Fence agents sort theirs by name."""
 _USUAL_FOR_DEVICES = ("ip", "username", "password", "identity_file", "lanplus", "devices")
-_USUAL_META = ("resource-stickiness", "migration-threshold")
 _ADVANCED = "Advanced parameters"
-_CHECK = (
-    Parameter("check-http", "string", "", "A URL that must answer, such as http://127.0.0.1:8080/ready"),
-    Parameter("check-tcp", "string", "", "HOST:PORT that must accept a connection"),
-    Parameter("check-command", "string", "", "The name of a program in /etc/ha.d/check.d that must succeed"),
-    Parameter("check-host", "string", "", "The name for the Host header and for TLS: by default that of the URL"),
-    Parameter("check-status", "string", "", "The HTTP statuses that pass, such as 200,401: by default 200 to 399"),
-    Parameter("check-timeout", "duration", f"{checks.DEFAULT_TIMEOUT_MS // 1000}s", "How long one attempt may take"),
-    Parameter("check-failures", "integer", str(checks.DEFAULT_FAILURES), "Failures in a row that fail the monitor"),
-)
-_PREFLIGHT = (
-    Parameter("preflight-command", "string", "", "The name of a program in /etc/ha.d/check.d that must succeed"),
-    Parameter("preflight-same", "string", "", "Files or folders that must be equal on all nodes, separated by spaces"),
-    Parameter("preflight-timeout", "duration", f"{preflight.DEFAULT_TIMEOUT_MS // 1000}s", "The program's time limit"),
-)
-_CLONE = (
-    Parameter("clone-max", "integer", "", "Instances in the cluster: by default one for each node"),
-    Parameter("promoted-max", "integer", "1", "Promoted instances, if the clone is promotable"),
-    Parameter("notify", "boolean", "false", "Call the agent before and after each change of another instance"),
-    Parameter("interleave", "boolean", "false", "In an order of clones, wait only for the instance on the same node"),
-)
 
 
 def _choices(kind: str, words: tuple[str, ...]) -> tuple[str, ...]:
@@ -60,6 +43,11 @@ def _fields(prefix: str, table: Iterable[Parameter], fold: str = "", usual: Coll
         )
         for each in table
     ]  # fmt: skip
+
+
+def _meta_fields(table: Table, fold: str = "") -> list[FormField]:
+    offered = (row.as_parameter() for row in table.values() if row.is_offered)
+    return _fields("meta.", offered, fold, [name for name, row in table.items() if row.is_usual])
 
 
 def parameter_section(agent: Agent, metadata: Metadata) -> FormSection:
@@ -89,28 +77,27 @@ def parameter_section(agent: Agent, metadata: Metadata) -> FormSection:
 
 def check_section() -> FormSection:
     about = "A test of readiness and health, beside the agent's monitor. Give at most one kind."
-    kinds = [checks.ATTRIBUTES[kind] for kind in checks.KINDS]
-    return FormSection("Check", _fields("meta.", _CHECK, "Advanced check settings", kinds), about, columns=3)
+    fields = _meta_fields(meta_attributes.about(Topic.CHECK), "Advanced check settings")
+    return FormSection("Check", fields, about, columns=3)
 
 
 def preflight_section() -> FormSection:
     about = "What a drill also tests on each node that may run the resource. A change restarts nothing."
-    return FormSection("Preflight", _fields("meta.", _PREFLIGHT), about, columns=3)
+    return FormSection("Preflight", _meta_fields(meta_attributes.about(Topic.PREFLIGHT)), about, columns=3)
 
 
 def clone_section(needs: str = "") -> FormSection:
-    return FormSection("Clone options", _fields("meta.", _CLONE), needs=needs)
+    return FormSection("Clone options", _meta_fields(meta_attributes.about(Topic.CLONE)), needs=needs)
 
 
 def meta_section(tree: Tree) -> FormSection:
     """Return the meta attributes. target-role is left to the verbs, since a start also removes the fence guard."""
     section = tree.configuration.find("rsc_defaults")
     defaults = {} if section is None else tree.values(section, META)
-    listed = (each for each in PRIMITIVE_META if each.name not in checks.ATTRIBUTES.values())
-    table = (replace(each, default=defaults.get(each.name, each.default)) for each in listed)
+    table = {name: replace(row, default=defaults.get(name, row.default)) for name, row in PRIMITIVE_META.items()}
     fields = [
         replace(each, locked="Start and Stop set this") if each.label == "target-role" else each
-        for each in _fields("meta.", table, "Advanced meta attributes", _USUAL_META)
+        for each in _meta_fields(table, "Advanced meta attributes")
     ]
     return FormSection("Meta attributes", fields, prefix="meta.")
 

@@ -6,8 +6,11 @@ from pathlib import Path
 import pytest
 from lxml import etree
 
+from ha.cib.language.meta_attributes import (
+    RESOURCE_META,
+)
 from ha.cib.language.options import BY_NAME
-from ha.cib.language.value_types import FENCE_DEVICE, RESOURCE_META
+from ha.cib.language.value_types import FENCE_DEVICE
 from ha.cli.compat import crm_attribute, crm_mon, crm_resource
 from ha.cli.render.api_form import SCHEMAS
 from ha.config.without_effect import ONLY_FOR_CLONES, ONLY_FOR_GROUPS
@@ -80,11 +83,14 @@ def test_descriptions_are_shown_on_request(run):
     assert "shop" not in run(crm_mon, "-1", "-R")
 
 
+TYPED_META = [name for name, row in RESOURCE_META.items() if row.type.valid]
+
+
 @pytest.mark.parametrize(
     ("tool", "kind", "known"),
     [
         (crm_attribute, "cluster", set(BY_NAME)),
-        (crm_resource, "primitive", {*RESOURCE_META, "target-role", "memory-max"} - ONLY_FOR_CLONES - ONLY_FOR_GROUPS),
+        (crm_resource, "primitive", {*TYPED_META, "target-role", "memory-max"} - ONLY_FOR_CLONES - ONLY_FOR_GROUPS),
         (crm_resource, "fencing", {*FENCE_DEVICE, "pcmk_host_map"}),
     ],
 )

@@ -9,14 +9,20 @@ from typing import NamedTuple
 import pytest
 from lxml import etree
 
-from ha.cib.language import checks
-from ha.cib.language.primitive_meta import PRIMITIVE_META
+from ha.cib.language.meta_attributes import (
+    ALERT_META,
+    OPERATION_META,
+    RESOURCE_META,
+    Table,
+)
 from ha.config import without_effect
-from ha.config.validation.attributes import ALERT_META, META_WORDS, OPERATION_META, RESOURCE_META
+from ha.config.validation.attributes import META_WORDS
+from ha.crm.model import alerts
 from ha.pe.core.configuration.operations import DEFAULT_TIMEOUT_MS
 from tests.documents import REPOSITORY
+from tests.unit.form.attributes_page import DOCUMENT, updated
 
-PAGE = (REPOSITORY / "docs/reference/attributes.md").read_text(encoding="utf-8")
+PAGE = DOCUMENT.read_text(encoding="utf-8")
 RESOURCES, OPERATIONS, ALERTS = "Meta attributes of resources", "Operation attributes", "Meta attributes of alerts"
 
 
@@ -42,20 +48,27 @@ def in_operation_schema(path: str) -> set[str]:
 
 
 @pytest.mark.parametrize(("heading", "known"), [(RESOURCES, RESOURCE_META), (ALERTS, ALERT_META)])
-def test_every_meta_attribute_has_a_row(heading: str, known: frozenset[str]) -> None:
-    assert set(rows(heading)) == known
+def test_every_meta_attribute_has_a_row(heading: str, known: Table) -> None:
+    assert set(rows(heading)) == set(known)
 
 
 def test_every_operation_attribute_has_a_row() -> None:
-    assert set(rows(OPERATIONS)) == OPERATION_META | (in_operation_schema("r:attribute/@name") - {"id", "id-ref"})
+    assert set(rows(OPERATIONS)) == set(OPERATION_META) | (in_operation_schema("r:attribute/@name") - {"id", "id-ref"})
 
 
-def test_the_defaults_are_those_of_the_product() -> None:
-    defaults = {each.name: each.default for each in PRIMITIVE_META if each.default}
-    defaults["check-timeout"] = f"{checks.DEFAULT_TIMEOUT_MS // 1000}s"
-    defaults["check-failures"] = str(checks.DEFAULT_FAILURES)
-    assert {name: rows(RESOURCES)[name].default.strip("`") for name in defaults} == defaults
-    assert rows(OPERATIONS)["timeout"].default == f"`{DEFAULT_TIMEOUT_MS // 1000}s`"
+def test_the_page_follows_the_table() -> None:
+    assert updated(PAGE) == PAGE, "run: python -m tests.unit.form.attributes_page"
+
+
+def test_an_update_corrects_names_and_defaults() -> None:
+    stale = PAGE.replace("| `collocated` |", "| `together` |").replace("| `3121` |", "| `22` |")
+    assert stale != PAGE
+    assert updated(stale) == PAGE
+
+
+def test_the_default_timeouts_are_those_of_the_daemons() -> None:
+    assert OPERATION_META["timeout"].default_ms == DEFAULT_TIMEOUT_MS
+    assert ALERT_META["timeout"].default_ms == alerts.DEFAULT_TIMEOUT_MS
 
 
 @pytest.mark.parametrize("name", META_WORDS)

@@ -7,7 +7,7 @@ import pytest
 
 from ha.client.check.cib import intolerant_members
 from ha.client.source.member_reports import MemberReport
-from ha.config.convert.extensions import remark_on_checks
+from ha.config.convert.extensions import remark_on_meta_attributes
 from ha.config.convert.model import Remarks
 from ha.config.form.fields import Usage
 from ha.config.form.resources import export_resources
@@ -71,5 +71,5 @@ def test_a_node_of_an_earlier_release_is_named():
 @pytest.mark.parametrize(("count", "named"), [(2, 1), (0, 0)])
 def test_the_way_back_to_pacemaker_names_it(count, named):
     remarks = Remarks()
-    remark_on_checks(applied(f"defaults: {{operation: {{tolerate-timeouts: {count}}}}}"), remarks)
+    remark_on_meta_attributes(applied(f"defaults: {{operation: {{tolerate-timeouts: {count}}}}}"), remarks)
     assert len(remarks.made) == named

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
+from ha.cib.language.meta_attributes import LIMITS
 from ha.lrm.io import cgroups
 from ha.lrm.io.cgroups import Cgroups
-from ha.lrm.model.limits import LIMITS, LimitError, describe_events, read_limits
-from ha.pe.core.kinds import primitive
+from ha.lrm.model.limits import LimitError, describe_events, read_limits
 from ha.root import Root
 
 
@@ -44,8 +44,11 @@ def test_an_invalid_limit_is_rejected_with_its_name_and_value(meta: dict[str, st
     assert name in str(refused.value) and repr(value) in str(refused.value)
 
 
-def test_the_policy_engine_and_lrmd_know_the_same_limits() -> None:
-    assert primitive.LIMITS == LIMITS
+@pytest.mark.parametrize("name", LIMITS)
+def test_lrmd_gets_and_reads_every_limit_of_the_table(name: str) -> None:
+    assert LIMITS[name].is_sent_to_lrmd
+    with pytest.raises(LimitError, match=name):
+        read_limits({name: "plenty"})
 
 
 MEMORY_EVENTS = "low 0\nhigh 0\nmax 97\noom {oom}\noom_kill {killed}\noom_group_kill 0\n"

@@ -5,6 +5,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from ha.cib.language.meta_attributes import (
+    SENT_TO_LRMD,
+)
 from ha.cib.language.scores import INFINITY, MINUS_INFINITY
 from ha.pe.core.actions import probes, relations, roles, shutdown
 from ha.pe.core.actions.fencing import order_restart_with_unfencing
@@ -31,8 +34,6 @@ from ha.pe.model.roles import Role
 
 _UNIQUE_CLASSES = ("ocf", "stonith")
 """The agent classes that can tell several instances on one node apart."""
-LIMITS = ("memory-max", "cpu-quota", "tasks-max")
-"""The meta-attributes that set resource limits, which the lrmd enforces (`ha.lrm.model.limits`)."""
 _NESTED_REMOTE_SCORE = 10_000
 
 
@@ -252,7 +253,7 @@ class Primitive(Resource):
             add(action)
 
     def add_graph_meta(self, attributes: dict[str, str]) -> None:
-        for name in ("clone", "remote-node", *LIMITS):
+        for name in ("clone", *SENT_TO_LRMD):
             value = self.meta.get(name)
             if value is not None:
                 attributes[meta_name(name)] = value
