@@ -15,12 +15,13 @@ session. It never has two at once: its death must not cost more than one call.
 
 * `spool` is the directory of jobs, claims, results and the worker's own records.
 * `process` is the runner, which starts the agent, limits its time and output, and writes the result.
+* `builtin` runs a job that is a function call, without a new process.
 * `gate` lets an agent that starts a service have a session of its own.
 * `pool` forks runners on demand, gives them jobs, and ends those that are idle.
 * `runners` is the worker's side, which starts, awaits and kills jobs.
 * `output` masks a job's secrets in what its agent printed.
 * `places` has the agents' search paths and environment, and `secrets` the parameter values kept out of the CIB.
-* `check_commands` finds the command of a resource's check, and `network_check` is the program for HTTP and TCP.
+* `check_commands` finds the command of a resource's check, and `network_check` is the function for HTTP and TCP.
 
 A job belongs to the process that creates its claim file, which link(2) makes atomic. That is a runner, or a restarted
 worker, which thereby revokes the job. So a job never runs twice, and the worker always learns if it did not run.

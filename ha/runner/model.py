@@ -56,6 +56,8 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
     """The agent is not meant to leave a process behind. If it leaves none, its runner takes another job."""
     own_session: bool = False
     """The agent may leave processes behind. If it can have a session of its own, its runner takes another job."""
+    is_builtin: bool = False
+    """The runner starts no agent, and calls the worker's built-in function instead (`ha.runner.builtin`)."""
 
 
 Fate = Literal["exited", "signalled", "timeout", "not started", "lost", "revoked"]

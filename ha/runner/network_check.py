@@ -1,51 +1,64 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The program for one attempt of an HTTP or TCP check: `network_check.py http|tcp TIMEOUT_MS [HOST [STATUS...]]`.
+"""One attempt of an HTTP or TCP check. lrmd's runners call `attempt` as their built-in function.
 
-It reads the URL or HOST:PORT from standard input, because a command line would show credentials to every user. It exits
-with 0, or prints the reason and exits with 1. At the timeout SIGALRM ends it, even during name resolution.
+The file is also a program, which a running lrmd of release 0.4.0 or earlier starts until its node is reloaded:
 
-It runs at every monitor, so it imports only what it needs of the standard library, and nothing of this package.
+    python -I -S network_check.py http|tcp TIMEOUT_MS [HOST [STATUS...]]
+
+So it must stay at this path, and import nothing but the standard library. The program reads the URL or HOST:PORT from
+standard input. It exits with 0, or prints the reason and exits with 1. At the timeout SIGALRM ends it.
 """
 
 from __future__ import annotations
 
+import base64
+import errno
+import http.client
 import signal
 import socket
+import ssl
 import sys
 from urllib.parse import SplitResult, quote, unquote_to_bytes, urlsplit
 
 MAX_BODY_BYTES = 65_536
+SHORTAGES = frozenset({errno.EAGAIN, errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM})
+"""The errors which mean that the caller is short of processes, descriptors or memory."""
 _URL_PUNCTUATION = "!$%&'()*+,/:;=?@[]"
 
 
-def _start_timer(timeout_ms: int) -> None:
-    signal.signal(signal.SIGALRM, signal.SIG_DFL)
-    signal.setitimer(signal.ITIMER_REAL, timeout_ms / 1000)
+class _FinalAnswer(http.client.HTTPResponse):
+    def begin(self) -> None:
+        """Skip interim answers, such as 103 Early Hints. The base class skips only 100 Continue."""
+        super().begin()
+        while self.status < 200:
+            self.headers = None  # type: ignore[assignment]
+            super().begin()
 
 
-def _connect(address: SplitResult, timeout_ms: int) -> str:
-    _start_timer(timeout_ms)
-    socket.create_connection((address.hostname, address.port or 0)).close()
+def attempt(target: str, kind: str, host: str = "", *statuses: str) -> str:
+    """Return why the check of a URL or of HOST:PORT fails, or "" if it passes. Raises OSError for one of SHORTAGES.
+
+    There is no time limit. Nothing is kept for the next attempt: no connection, resolved address or TLS session.
+    """
+    try:
+        if kind == "http":
+            return _fetch(urlsplit(target), host, statuses)
+        address = urlsplit(f"//{target}")
+        socket.create_connection((address.hostname, address.port or 0)).close()
+    except OSError as error:
+        if error.errno in SHORTAGES and not isinstance(error, ssl.SSLError):  # TLS has its own numbers
+            raise
+        return error.strerror or str(error)
+    except UnicodeError:
+        return "invalid host name"
     return ""
 
 
-def _fetch(url: SplitResult, timeout_ms: int, host: str = "", *statuses: str) -> str:
-    """Send a GET request, and return what is wrong with the answer, or "". Raises OSError.
+def _fetch(url: SplitResult, host: str, statuses: tuple[str, ...]) -> str:
+    """Send a GET request, and return what is wrong with the answer, or "". Raises OSError or UnicodeError.
 
     `host` replaces the URL's host in the request and in TLS, but not as the address.
     """
-    import base64
-    import http.client
-    import ssl
-
-    class FinalAnswer(http.client.HTTPResponse):
-        def begin(self) -> None:
-            """Skip interim answers, such as 103 Early Hints. The base class skips only 100 Continue."""
-            super().begin()
-            while self.status < 200:
-                self.headers = None  # type: ignore[assignment]
-                super().begin()
-
     address, context = url.hostname or "", None
     if url.scheme == "https":
         # No certificate names 127.0.0.1, and an expired one would stop the service on every node.
@@ -54,7 +67,7 @@ def _fetch(url: SplitResult, timeout_ms: int, host: str = "", *statuses: str) ->
         connection: http.client.HTTPConnection = http.client.HTTPSConnection(address, url.port or 443, context=context)
     else:
         connection = http.client.HTTPConnection(address, url.port or 80)
-    connection.response_class = FinalAnswer
+    connection.response_class = _FinalAnswer
     headers = {"User-Agent": "heartbeat-check", "Accept": "*/*", "Connection": "close"}
     if host:
         headers["Host"] = host
@@ -62,36 +75,37 @@ def _fetch(url: SplitResult, timeout_ms: int, host: str = "", *statuses: str) ->
         account = unquote_to_bytes(f"{url.username}:{url.password or ''}")
         headers["Authorization"] = f"Basic {base64.b64encode(account).decode()}"
     path = (url.path or "/") + (f"?{url.query}" if url.query else "")
-    _start_timer(timeout_ms)  # after the imports, which are slow on a busy node
     try:
         if host and context:
-            plain = socket.create_connection((address, connection.port))
-            connection.sock = context.wrap_socket(plain, server_hostname=host.partition(":")[0].rstrip("."))
+            connection.sock = socket.create_connection((address, connection.port))
+            connection.sock = context.wrap_socket(connection.sock, server_hostname=host.partition(":")[0].rstrip("."))
         connection.request("GET", quote(path, _URL_PUNCTUATION), headers=headers)
-        answer = connection.getresponse()
-        if statuses and str(answer.status) not in statuses:
-            return f"HTTP status {answer.status}, expected {' or '.join(statuses)}"
-        if not statuses and answer.status >= 400:
-            return f"HTTP status {answer.status}"
-        answer.read(MAX_BODY_BYTES)
+        return _judge_answer(connection, statuses)
+    finally:
+        connection.close()
+
+
+def _judge_answer(connection: http.client.HTTPConnection, statuses: tuple[str, ...]) -> str:
+    """Read the answer, and return what is wrong with it, or "". Raises OSError."""
+    try:
+        with connection.getresponse() as answer:
+            if statuses and str(answer.status) not in statuses:
+                return f"HTTP status {answer.status}, expected {' or '.join(statuses)}"
+            if not statuses and answer.status >= 400:
+                return f"HTTP status {answer.status}"
+            answer.read(MAX_BODY_BYTES)
     except http.client.RemoteDisconnected:
         return "the server closed the connection without an answer"
-    except http.client.HTTPException as error:
+    except (http.client.HTTPException, ValueError, OverflowError) as error:  # the last two for a negative chunk size
         return f"invalid HTTP answer ({type(error).__name__})"  # its text could repeat the request's credentials
     return ""
 
 
 def main() -> int:
     kind, timeout_ms, target = sys.argv[1], int(sys.argv[2]), sys.stdin.buffer.read().decode()
-    try:
-        if kind == "http":
-            failure = _fetch(urlsplit(target), timeout_ms, *sys.argv[3:])
-        else:
-            failure = _connect(urlsplit(f"//{target}"), timeout_ms)
-    except OSError as error:
-        failure = error.strerror or str(error)
-    except UnicodeError:
-        failure = "invalid host name"
+    signal.signal(signal.SIGALRM, signal.SIG_DFL)
+    signal.setitimer(signal.ITIMER_REAL, timeout_ms / 1000)
+    failure = attempt(target, kind, *sys.argv[3:])
     signal.setitimer(signal.ITIMER_REAL, 0)
     sys.stdout.write(failure)
     return 1 if failure else 0

@@ -20,6 +20,7 @@ from typing import Protocol
 from msgspec import Struct
 
 from ha.lib import system_calls
+from ha.runner.builtin import Builtin
 from ha.runner.model import End
 from ha.runner.process import DONE, fork_runner, has_ended
 from ha.runner.spool import Spool
@@ -65,9 +66,10 @@ class _Runner(Struct, eq=False):
 class Pool:
     """Gives each submitted job to a runner. Each job ends in exactly one call of its `on_done`."""
 
-    def __init__(self, spool: Spool, watcher: Watcher) -> None:
+    def __init__(self, spool: Spool, watcher: Watcher, builtin: Builtin | None) -> None:
         self._spool = spool
         self._watcher = watcher
+        self._builtin = builtin
         self._runners: set[_Runner] = set()
         self._idle: list[_Runner] = []
         """The last one has been idle for the shortest time, and takes the next job."""
@@ -141,7 +143,7 @@ class Pool:
 
     def _fork(self) -> _Runner:
         """Fork a runner and watch it. Raises OSError."""
-        pid, channel = fork_runner(self._spool)
+        pid, channel = fork_runner(self._spool, self._builtin)
         try:
             runner = _Runner(pid, system_calls.pidfd_open(pid), channel)
         except OSError:

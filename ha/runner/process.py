@@ -32,6 +32,7 @@ import setproctitle
 from msgspec import Struct
 
 from ha.lib import proc, system_calls
+from ha.runner.builtin import Builtin, call_builtin
 from ha.runner.gate import GATE, can_pass_gate
 from ha.runner.model import End, Fate, Holder, Job
 from ha.runner.spool import Spool
@@ -174,7 +175,7 @@ def _identify(pid: int) -> Holder:
     return Holder(pid, ticks)
 
 
-def fork_runner(spool: Spool) -> tuple[int, int]:
+def fork_runner(spool: Spool, builtin: Builtin | None = None) -> tuple[int, int]:
     """Fork a runner, and return its pid and the socket from which it reads job ids. Raises OSError.
 
     The worker may have I/O threads, which the fork lacks. So a runner must take no lock that one of them could hold:
@@ -184,15 +185,15 @@ def fork_runner(spool: Spool) -> tuple[int, int]:
     with ours, theirs:
         pid = os.fork()
         if pid == 0:
-            _become_runner(spool, theirs.fileno())
+            _become_runner(spool, theirs.fileno(), builtin)
         return pid, ours.detach()
 
 
-def _become_runner(spool: Spool, channel: int) -> NoReturn:
+def _become_runner(spool: Spool, channel: int, builtin: Builtin | None) -> NoReturn:
     try:
         gc.freeze()  # collecting an object of the worker could close a descriptor number that the runner has reused
         signal.set_wakeup_fd(-1)
-        _serve(spool, keep_only(channel))
+        _serve(spool, keep_only(channel), builtin)
         os._exit(0)
     except BaseException:
         os.write(2, traceback.format_exc().encode())  # the worker's standard error; the worker finds no result
@@ -201,7 +202,7 @@ def _become_runner(spool: Spool, channel: int) -> NoReturn:
         os._exit(os.EX_SOFTWARE)
 
 
-def _serve(spool: Spool, channel: int) -> None:
+def _serve(spool: Spool, channel: int, builtin: Builtin | None) -> None:
     """Run the jobs whose ids arrive on the socket `channel`, until the worker closes it or a job must be the last.
 
     A restarted worker has no such socket, and waits for the runner's exit.
@@ -212,16 +213,19 @@ def _serve(spool: Spool, channel: int) -> None:
     os.chdir("/")
     setproctitle.setproctitle(SPARE_TITLE)
     with contextlib.suppress(ConnectionError):  # the worker has ended
-        while (job_id := os.read(channel, MAX_JOB_ID_BYTES)) and _run(spool, job_id.decode("ascii"), holder):
+        while (job_id := os.read(channel, MAX_JOB_ID_BYTES)) and _run(spool, job_id.decode("ascii"), holder, builtin):
             setproctitle.setproctitle(SPARE_TITLE)
             os.write(channel, DONE)
 
 
-def _run(spool: Spool, job_id: str, holder: Holder) -> bool:
+def _run(spool: Spool, job_id: str, holder: Holder, builtin: Builtin | None) -> bool:
     """Claim the job, run its agent and write the result. Return True if the runner can take another job."""
     if not spool.claim(job_id, holder):
         return False
     job = spool.read_job(job_id)
+    if job.is_builtin:
+        assert builtin is not None
+        return _run_builtin(spool, job, builtin)
     if job.own_session and can_pass_gate(job):
         return _run_in_own_session(spool, job, holder)
     wants_reuse = job.reuse_runner and not job.cgroup
@@ -230,6 +234,13 @@ def _run(spool: Spool, job_id: str, holder: Holder) -> bool:
         _join(job.cgroup, holder.pid)
     spool.write_result(job_id, call(job))
     return is_subreaper and not _reap_orphans()
+
+
+def _run_builtin(spool: Spool, job: Job, builtin: Builtin) -> bool:
+    setproctitle.setproctitle(job.title)
+    end = call_builtin(builtin, job)
+    spool.write_result(job.id, end)
+    return end.fate == "exited"
 
 
 def _run_in_own_session(spool: Spool, job: Job, holder: Holder) -> bool:

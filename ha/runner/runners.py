@@ -11,6 +11,7 @@ import signal
 from collections.abc import Callable
 
 from ha.lib import system_calls
+from ha.runner.builtin import Builtin
 from ha.runner.model import Adopted, AdoptedJob, End, Holder, Job
 from ha.runner.pool import Pool, Watcher
 from ha.runner.process import has_ended, kill_session, start_ticks
@@ -25,10 +26,10 @@ OnEnd = Callable[[End], None]
 class Runners:
     """Tracks all jobs of one worker. Each job that is started or awaited ends in exactly one call of its `on_end`."""
 
-    def __init__(self, spool: Spool, watcher: Watcher) -> None:
+    def __init__(self, spool: Spool, watcher: Watcher, builtin: Builtin | None = None) -> None:
         self.spool = spool
         self._watcher = watcher
-        self._pool = Pool(spool, watcher)
+        self._pool = Pool(spool, watcher, builtin)
         self._pidfds: dict[str, int] = {}
         """The runner of each adopted job."""
 

@@ -36,6 +36,14 @@ class _Attempt(Struct, frozen=True):
     run: RunCheck
 
 
+def _outcome(result: CheckResult) -> CheckOutcome:
+    if not result.failure:
+        return CheckOutcome("passed")
+    if result.is_own_error:
+        return CheckOutcome("unknown", result.failure)
+    return CheckOutcome("cannot run" if result.is_permanent else "failed", result.failure)
+
+
 class CheckTrials:
     def __init__(self, outbox: Outbox, jobs: Jobs) -> None:
         self._outbox = outbox
@@ -64,8 +72,7 @@ class CheckTrials:
         attempt = self._running.pop(job, None)
         if attempt is None:
             return  # it was abandoned
-        outcome = CheckOutcome("cannot run" if result.is_permanent else "failed", result.failure)
-        self._batches[attempt.batch_id].outcomes[attempt.index] = outcome if result.failure else CheckOutcome("passed")
+        self._batches[attempt.batch_id].outcomes[attempt.index] = _outcome(result)
         self._proceed(attempt.batch_id)
 
     def on_deadline(self, batch_id: str) -> None:

@@ -6,6 +6,9 @@
                           └─ pause ──┘
     monitor succeeds ──► check ──► has failed `failures` times in a row: failure; otherwise the agent's result
 
+An attempt that fails by lrmd's own error, such as a killed runner, is no evidence against the service. A monitor counts
+such attempts only when they have gone on for its timeout, because nothing would then find a frozen service.
+
 The task keeps its slot meanwhile, and the agent's job stays in the spool. A restarted lrmd therefore gets the agent's
 result again, and repeats the check.
 """
@@ -99,7 +102,7 @@ class Checks:
             self._attempt(held)
             return None
         self._jobs.kill(held.attempt)
-        return self.on_result(held.attempt, CheckResult(failure="its runner does not respond"))
+        return self.on_result(held.attempt, CheckResult(failure="its runner does not respond", is_own_error=True))
 
     def cancel_unwanted(self) -> Ending | None:
         """End one operation that was cancelled or that delays a stop, without waiting for its check."""
@@ -133,6 +136,9 @@ class Checks:
 
     def _judge_monitor(self, held: _Held, result: CheckResult) -> Ending:
         queue, check = held.queue, held.check
+        # An attempt without a verdict must not make a failed monitor succeed.
+        if self._excuse_own_error(held, result) and queue.check_failures < check.failures:
+            return self._end(held, held.outcome)
         count = min(queue.check_failures + 1, check.failures) if result.failure else 0
         if count != queue.check_failures:
             failing = FailingCheck(
@@ -150,6 +156,19 @@ class Checks:
         times = f" {count} times in a row" if count > 1 else ""
         reason = f"{check} failed{times}: {result.failure}"
         return self._end(held, replace(held.outcome, rc=rc, exit_reason=reason, output="", is_check_failure=True))
+
+    def _excuse_own_error(self, held: _Held, result: CheckResult) -> bool:
+        """Record whether a monitor's attempt failed by lrmd's own error, and return True while that does not count."""
+        monitor, limit_ms = held.task.recurring, timeout_ms(held.task.request)
+        assert monitor is not None
+        if not result.is_own_error:
+            monitor.unchecked_since = None
+            return False
+        if monitor.unchecked_since is None:
+            monitor.unchecked_since = self._outbox.now
+            text = f"cannot run {held.check}: {result.failure}; it counts as failing if this lasts {limit_ms} ms"
+            self._outbox.log("warning", f"{held.queue.resource.id}: {text}")
+        return self._outbox.now < monitor.unchecked_since + limit_ms
 
     def _end(self, held: _Held, outcome: AgentResult) -> Ending:
         job = held.task.job

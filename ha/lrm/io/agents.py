@@ -58,7 +58,7 @@ from ha.lrm.msg import Resource
 from ha.rmd.io import gateway
 from ha.rmd.io.directories import cluster_owner
 from ha.root import Root
-from ha.runner import secrets
+from ha.runner import network_check, secrets
 from ha.runner.model import End, Job
 from ha.runner.output import spooled_job
 from ha.runner.places import AgentPlaces, agent_environment, find, list_agents, list_providers
@@ -109,7 +109,7 @@ class AgentAdapter:
         self._around = Surroundings(environment)
         self._state_directory = environment["HA_RSCTMP"]
         self._owner = cluster_owner(self._root)  # once, because a user lookup can be slow
-        self._runners = Runners(self._spool, loop)
+        self._runners = Runners(self._spool, loop, network_check.attempt)
         self._checks = CheckAdapter(self._root, loop.node, self._runners, environment)
         self._secrets = AgentSecrets(loop, lambda path: self._ask_agent("ocf", Path(path), lambda _read: None))
         self._cgroups = Cgroups(self._root, loop.node)

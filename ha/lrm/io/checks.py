@@ -1,15 +1,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Runs one attempt of a resource's check under a runner, as an agent is run."""
+"""Runs one attempt of a resource's check in a runner: a command like an agent, and HTTP or TCP as a built-in job."""
 
 from __future__ import annotations
 
 import os
 import signal
-import sys
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
-import ha.runner
 from ha.cib.language.checks import Check
 from ha.lib.masking import mask
 from ha.lrm.model.classes import MAX_EXIT_REASON_LENGTH, clean
@@ -17,13 +15,10 @@ from ha.lrm.model.execution import CheckResult, RunCheck
 from ha.root import Root
 from ha.runner.check_commands import CommandError, find_command, script_obstacle
 from ha.runner.model import End, Job
+from ha.runner.network_check import SHORTAGES
 from ha.runner.output import secrets_of
 from ha.runner.runners import Runners
 from ha.runner.spool import SpoolError
-
-NETWORK_CHECK = os.path.join(os.path.dirname(ha.runner.__file__), "network_check.py")
-STARTUP_MS = 3_000
-"""The time that NETWORK_CHECK gets to start, on top of the timeout that it enforces itself."""
 
 
 class CheckAdapter:
@@ -36,7 +31,7 @@ class CheckAdapter:
     def run(self, request: RunCheck, then: Callable[[CheckResult], None]) -> None:
         def on_end(end: End) -> None:
             self._runners.drop(job.id)
-            then(CheckResult(failure=_failure(request.check, job, end)))
+            then(CheckResult(failure=_failure(request.check, job, end), is_own_error=_is_own_error(end)))
 
         try:
             job = self._job(request)
@@ -47,22 +42,29 @@ class CheckAdapter:
         except CommandError as error:
             then(CheckResult(failure=str(error), is_permanent=True))
         except (OSError, SpoolError) as error:
-            then(CheckResult(failure=f"cannot write the job file: {error}"))
+            then(CheckResult(failure=f"cannot write the job file: {error}", is_own_error=True))
 
     def _job(self, request: RunCheck) -> Job:
         check, title = request.check, f"ha-runner {self._node} check {request.resource_id}"
         if check.kind != "command":
-            arguments = (check.kind, str(check.timeout_ms), check.host, *map(str, check.statuses))
             return Job(
-                id=request.job, argv=(sys.executable, "-I", "-S", NETWORK_CHECK, *arguments),
-                stdin=check.target.encode(), timeout_ms=check.timeout_ms + STARTUP_MS, title=title, reuse_runner=True,
-            )  # fmt: skip
+                id=request.job,
+                argv=(check.kind, check.host, *map(str, check.statuses)),
+                stdin=check.target.encode(),
+                timeout_ms=check.timeout_ms,
+                title=title,
+                is_builtin=True,
+            )
         environment = {name: value for name, value in self._environment.items() if not name.lower().endswith("_proxy")}
         command = find_command(self._root, check.target, environment.get("PATH", ""))
         return Job(
             id=request.job, argv=(str(command),), timeout_ms=check.timeout_ms,
             environment={**environment, "OCF_RESOURCE_INSTANCE": request.resource_id}, title=title, reuse_runner=True,
         )  # fmt: skip
+
+
+def _is_own_error(end: End) -> bool:
+    return end.fate == "lost" or (end.fate == "not started" and end.code in SHORTAGES)
 
 
 def _failure(check: Check, job: Job, end: End) -> str:
@@ -80,6 +82,8 @@ def _failure(check: Check, job: Job, end: End) -> str:
             return f"no answer within {check.timeout_ms} ms"
         case "signalled", _:
             return f"killed by signal {end.code}"
+        case "not started", _ if job.is_builtin:
+            return os.strerror(end.code)
         case "not started", _:
             if obstacle := script_obstacle(Path(job.argv[0]), has_failed=True):
                 return f"{job.argv[0]} {obstacle}"

@@ -105,6 +105,8 @@ class CheckResult(msgspec.Struct, frozen=True, kw_only=True):
     """Why the attempt has failed, or "" if it has passed."""
     is_permanent: bool = False
     """The check cannot run on this node, so a start need not wait for it."""
+    is_own_error: bool = False
+    """The failure is that of lrmd or its runner, and shows nothing about the service."""
 
 
 class RunDrillJob(msgspec.Struct, frozen=True, kw_only=True):

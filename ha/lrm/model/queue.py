@@ -81,6 +81,8 @@ class Recurring(Struct, eq=False):
     """The latest runs that have timed out in a row, while that is tolerated."""
     process_ended_at: Instant | None = None
     """When the resource's watched process exited, until a run that began later has ended."""
+    unchecked_since: Instant | None = None
+    """Since when every attempt of the resource's check has failed by lrmd's own error."""
 
     @property
     def key(self) -> RecurringKey:

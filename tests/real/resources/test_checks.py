@@ -4,9 +4,11 @@
 import contextlib
 import os
 import shutil
+import signal
 import socket
 import ssl
 import subprocess
+import sys
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
@@ -14,7 +16,9 @@ import pytest
 
 from ha.cib.language.checks import for_operation
 from ha.lrm.msg import OperationResult
-from tests.real.support.lrm_node import lrm_node
+from ha.runner import network_check
+from ha.runner.spool import Spool
+from tests.real.support.lrm_node import PATIENCE_S, lrm_node
 from tests.real.support.waiting import wait_for
 
 pytestmark = pytest.mark.heavy
@@ -34,6 +38,8 @@ class Pages(BaseHTTPRequestHandler):
                 self.wfile.write(f"HTTP/1.0 {name} X\r\nLocation: /500\r\n\r\n".encode())
             elif name == "garbage":
                 self.wfile.write(b"220 mail\r\n")
+            elif name == "bad-chunk":
+                self.wfile.write(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n-5\r\n")
             elif name != "close":
                 self.wfile.write(b"HTTP/1.0 200 OK\r\n" + (b"" if name == "slow-header" else b"\r\n"))
                 while not self.server.ending.wait(0.02):
@@ -104,6 +110,7 @@ def test_http_and_tcp(node, closed_port):
             failure(node, "http", f"http://{server.place}/302", status="401 200")
             == "HTTP status 302, expected 200 or 401"
         )
+        assert failure(node, "http", f"http://{server.place}/bad-chunk").startswith("invalid HTTP answer")
         for page in ("slow-header", "slow-body"):
             assert failure(node, "http", f"http://{server.place}/{page}", "300ms") == "no answer within 300 ms"
         assert failure(node, "tcp", server.place) == ""
@@ -123,6 +130,45 @@ def test_https_accepts_any_certificate_and_asks_for_that_of_the_host(node, tmp_p
         assert failure(node, "http", f"https://{server.place}/200") == ""
         assert failure(node, "http", f"https://{server.place}/200", host="shop.example.org:8443") == ""
         assert (names, server.host) == ([None, "shop.example.org"], ["shop.example.org:8443"])
+
+
+def test_a_hanging_check_holds_up_no_other_and_its_killed_runner_is_no_failure(node):
+    def runner():
+        spool = Spool(node.root.run_dir / "lrm")
+        (job,) = (each for each in spool.jobs() if spool.read_job(each).is_builtin)
+        return spool.claimant(job).pid
+
+    with socket.create_server(("127.0.0.1", 0)) as silent, serving() as server:
+        silent.settimeout(PATIENCE_S)
+        place = f"127.0.0.1:{silent.getsockname()[1]}"
+        meta = for_operation({"check-http": f"http://{place}/", "check-timeout": "1h", "check-failures": "1"})
+        node.crmd.send(node.order("monitor", id="hung", interval_ms=3_600_000, timeout_ms=3_600_000, meta=meta))
+        with silent.accept()[0]:
+            assert failure(node, "http", f"http://{server.place}/200") == ""
+            os.kill(runner(), signal.SIGKILL)
+            result = node.crmd.receive(OperationResult)
+        assert (result.rc, result.exit_reason) == (0, "")
+
+        node.crmd.send(node.order("start", id="next", timeout_ms=3_600_000, meta=meta))
+        with silent.accept()[0]:
+            former = runner()
+            node.kill()
+            node.start()
+            wait_for(lambda: not os.path.exists(f"/proc/{former}/exe"), "the new lrmd has killed the attempt")
+        with silent.accept()[0]:
+            assert failure(node, "http", f"https://{place}/", "100ms") == "no answer within 100 ms"
+
+
+def test_an_lrmd_of_an_earlier_release_can_start_the_check_as_a_program():
+    def run(target, *arguments):
+        argv = [sys.executable, "-I", "-S", network_check.__file__, *arguments]
+        done = subprocess.run(argv, input=target, capture_output=True, text=True, check=False)
+        return done.returncode, done.stdout + done.stderr
+
+    with serving() as server:
+        assert run(server.place, "tcp", "15000", "") == (0, "")
+        assert run(f"http://{server.place}/200", "http", "15000", "shop", "401") == (1, "HTTP status 200, expected 401")
+        assert run(f"http://{server.place}/slow-body", "http", "50") == (-signal.SIGALRM, "")
 
 
 def test_a_command_gives_its_reason(node):

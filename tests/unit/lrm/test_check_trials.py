@@ -7,7 +7,7 @@ from ha.lib.machine import Lost
 from ha.lrm.core.check_trials import MAX_PARALLEL
 from ha.lrm.model.peers import CRMD
 from ha.lrm.msg import CheckOutcome, CheckTrial, CheckTrialsEnded, RunCheckTrials
-from tests.unit.lrm.test_checks import PASSES, REFUSED, STUCK, Checked
+from tests.unit.lrm.test_checks import OWN_ERROR, PASSES, REFUSED, STUCK, Checked
 from tests.unit.lrm.world import order, told
 
 WEB = CheckTrial("web", {"tcp": "127.0.0.1:80"})
@@ -35,6 +35,10 @@ def test_an_invalid_check_is_not_run(values):
     world = Checked(PASSES).run(request(CheckTrial("web", values), WEB))
     assert [each.verdict for each in outcomes(world)[0]] == ["cannot run", "passed"]
     assert len(world.attempts) == 1
+
+
+def test_an_error_of_lrmd_is_no_verdict_on_the_check():
+    assert outcomes(Checked(OWN_ERROR).run(request(WEB))) == [(CheckOutcome("unknown", OWN_ERROR),)]
 
 
 def test_checks_that_hang_delay_no_operation_and_are_killed_at_the_deadline():

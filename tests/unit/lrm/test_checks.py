@@ -15,6 +15,7 @@ META = for_operation({"check-http": "http://me:hunter2@127.0.0.1/ready?k=v", "ch
 START = order("web", "start", meta=META)
 MONITOR = order("web", "monitor", interval_ms=10_000, meta=META)
 PASSES, REFUSED, HANGS, STUCK = "", "refused", "no answer", "stuck"
+OWN_ERROR = "its runner died"
 
 
 class Checked(World):
@@ -27,7 +28,7 @@ class Checked(World):
     def execute(self, operation, request):
         if isinstance(request, RunCheck):
             self.attempts.append(request.job)
-            ended = Finished(operation, CheckResult(failure=self.service))
+            ended = Finished(operation, CheckResult(failure=self.service, is_own_error=self.service == OWN_ERROR))
             if self.service != STUCK:
                 duration_ms = request.check.timeout_ms if self.service == HANGS else 1
                 self.schedule(self.now + duration_ms, lambda: self.give(ended))
@@ -60,7 +61,7 @@ def test_a_start_ends_when_the_check_first_passes(restarts):
     assert world.results()[0].exec_ms >= 5_000
 
 
-@pytest.mark.parametrize("service", [REFUSED, HANGS])
+@pytest.mark.parametrize("service", [REFUSED, HANGS, OWN_ERROR])
 def test_a_start_keeps_its_timeout_through_a_restart_of_lrmd(service):
     world = Checked(service).run(START, 10_000)
     world.restart()
@@ -81,6 +82,22 @@ def test_a_monitor_fails_after_three_failures_in_a_row(rc, failed):
     world.restart()
     world.monitors(REFUSED, REFUSED, REFUSED, PASSES)
     assert [each.rc for each in world.results()] == [rc, failed, rc]
+
+
+def test_errors_of_lrmd_count_only_when_they_last_for_the_timeout_of_the_monitor():
+    world = Checked(PASSES).run(order("web", "monitor", interval_ms=10_000, timeout_ms=35_000, meta=META))
+    world.monitors(*[OWN_ERROR] * 4, PASSES, *[OWN_ERROR] * 6)
+    assert told(world) == ["web monitor 0 done"]
+    world.monitors(OWN_ERROR)
+    assert world.results()[1].exit_reason.endswith(f"failed 3 times in a row: {OWN_ERROR}")
+
+
+def test_an_error_of_lrmd_clears_no_failure_of_the_service():
+    world = Checked(PASSES).run(MONITOR)
+    world.monitors(REFUSED, REFUSED, OWN_ERROR)
+    assert told(world) == ["web monitor 0 done"]
+    world.monitors(REFUSED, OWN_ERROR)
+    assert told(world) == ["web monitor 0 done", "web monitor 1 done"]
 
 
 def test_the_account_has_a_failing_check_until_it_passes_or_counts():

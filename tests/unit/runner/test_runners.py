@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 
 from ha.lib import system_calls
+from ha.runner.builtin import Builtin
 from ha.runner.model import AdoptedJob, End, Holder, Job
 from ha.runner.process import fork_runner, has_ended, start_ticks
 from ha.runner.runners import OnEnd, Runners
@@ -25,10 +26,10 @@ from tests.unit.runner.watching import Waiter
 class Bench:
     """The worker's side of the runners: starts jobs and collects their results."""
 
-    def __init__(self, directory: Path) -> None:
+    def __init__(self, directory: Path, builtin: Builtin | None = None) -> None:
         self.spool = Spool(directory)
         self.waiter = Waiter()
-        self.runners = Runners(self.spool, self.waiter)
+        self.runners = Runners(self.spool, self.waiter, builtin)
         self.ends: dict[str, End] = {}
         self.serial = 0
 
