@@ -2,7 +2,7 @@
 """The one record of a problem that the status, a check, a rehearsal or an alert reports.
 
 Programs, and our own code too, recognise a problem by its code and its subjects, so its text is free to change.
-docs/reference/problems.md lists the codes. A code never changes.
+The same holds for what was not checked. docs/reference/problems.md lists the codes. A code never changes.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ _MISTAKES = ("file-invalid", "file-warning", "link-invalid", "worker", "environm
 """The codes whose subjects name only a place, in which there can be any number of mistakes."""
 _LINE_NUMBER = re.compile(r"(?<=:)\d+(?=:)|(?<=line )\d+")
 
-P = TypeVar("P", bound="Problem")
+P = TypeVar("P", bound="Problem | Unchecked")
 
 
 class Problem(Struct, frozen=True, omit_defaults=True):
@@ -60,6 +60,15 @@ class Problem(Struct, frozen=True, omit_defaults=True):
         return self.checked_at_s or 0
 
 
+class Unchecked(Struct, frozen=True):
+    """Something that could not be checked. Make one with `not_checked`. Its fields mean the same as a problem's."""
+
+    text: str
+    code: str
+    subjects: tuple[str, ...]
+    id: str
+
+
 def problem(
     severity: Severity, code: str, subjects: Iterable[str], text: str, remedy: str = "", *, among: Iterable[str] = ()
 ) -> Problem:
@@ -67,9 +76,12 @@ def problem(
 
     `among` are further subjects that may change while the problem lasts, such as a list of nodes. The id lacks them.
     """
-    assert code and not isinstance(subjects, str) and not isinstance(among, str)
-    names = tuple(dict.fromkeys(filter(None, subjects)))
-    return Problem(severity, text, remedy, code, (*names, *sorted(set(among))), _id(code, names))
+    return Problem(severity, text, remedy, code, *_subjects_and_id(code, subjects, among))
+
+
+def not_checked(code: str, subjects: Iterable[str], text: str, *, among: Iterable[str] = ()) -> Unchecked:
+    """Return the record of a check that could not be made. `text` says what was not checked, and why."""
+    return Unchecked(text, code, *_subjects_and_id(code, subjects, among))
 
 
 def error(code: str, subjects: Iterable[str], text: str, remedy: str = "", *, among: Iterable[str] = ()) -> Problem:
@@ -111,6 +123,12 @@ def numbered(problems: Iterable[P]) -> Iterator[P]:
     for each in dict.fromkeys(problems):
         seen[each.id] += 1
         yield each if seen[each.id] == 1 else _with_subject(each, str(seen[each.id]))
+
+
+def _subjects_and_id(code: str, subjects: Iterable[str], among: Iterable[str]) -> tuple[tuple[str, ...], str]:
+    assert code and not isinstance(subjects, str) and not isinstance(among, str)
+    names = tuple(dict.fromkeys(filter(None, subjects)))
+    return (*names, *sorted(set(among))), _id(code, names)
 
 
 def _with_digest(found: Problem) -> Problem:

@@ -16,7 +16,7 @@ from ha.config.agent_files import METADATA_TIMEOUT_S
 from ha.config.agent_metadata import Agent, AgentError, Metadata, read_metadata
 from ha.drill import trees
 from ha.drill.file_systems import FileSystems
-from ha.drill.model import Control, Facts, Outcome, Plan, Report, Subject, Tree
+from ha.drill.model import OUT_OF_TIME, UNIT_UNREADABLE, Control, Facts, Outcome, Plan, Report, Subject, Tree
 from ha.drill.places import Places, named_paths
 from ha.drill.programs import Programs
 from ha.drill.sandbox import Isolation
@@ -63,8 +63,9 @@ class Examination:
         usable = [each for each in subjects if not facts[each.resource.id].missing]
         for each in subjects:
             known, outcome = facts[each.resource.id], self._preflight(each)
-            late = [f"its preflight was left out: {_OUT_OF_TIME.reason}"] if outcome is _OUT_OF_TIME else []
-            facts[each.resource.id] = replace(known, preflight=outcome, unchecked=(*known.unchecked, *late))
+            if outcome is _OUT_OF_TIME:
+                known = _with_unchecked(known, OUT_OF_TIME, f"its preflight was left out: {_OUT_OF_TIME.reason}")
+            facts[each.resource.id] = replace(known, preflight=outcome)
         for each in usable:
             facts[each.resource.id] = replace(facts[each.resource.id], validation=self._validation(each))
         for each in usable:
@@ -82,7 +83,7 @@ class Examination:
         except SystemdError as error:
             failure = str(error)
         return {
-            each.resource.id: Facts(unchecked=(failure,))
+            each.resource.id: _with_unchecked(Facts(), UNIT_UNREADABLE, failure)
             if failure and each.resource.id in names
             else self._installation(each)
             for each in self._plan.subjects
@@ -191,6 +192,10 @@ class Examination:
 
 def _agent_of(subject: Subject) -> Agent:
     return Agent(subject.resource.agent_class, subject.resource.provider, subject.resource.agent_type)
+
+
+def _with_unchecked(facts: Facts, code: str, text: str) -> Facts:
+    return replace(facts, unchecked=(*facts.unchecked, text), unchecked_codes=(*facts.unchecked_codes, code))
 
 
 def _unit_of(subject: Subject) -> str:

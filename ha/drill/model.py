@@ -16,6 +16,7 @@ from ha.cib.language.preflight import Preflight
 from ha.lrm.msg import Resource
 
 Program: TypeAlias = Literal["validate-all", "preflight"]
+UNIT_UNREADABLE, OUT_OF_TIME = UNCHECKED_CODES = "drill-unit-unreadable", "drill-out-of-time"
 PROGRAM_NAME = re.compile(r"(?i)bin(?!d)|exec|prog|daemon|cmd|command|script|httpd")
 """In the name of a parameter that names a program."""
 
@@ -112,6 +113,9 @@ class Facts(Struct, frozen=True, omit_defaults=True):
     trees: dict[str, int] = {}
     """For each path of `preflight.same`: its index in the report's `trees`."""
     unchecked: tuple[str, ...] = ()
+    """A sentence for each part that could not be checked."""
+    unchecked_codes: tuple[str, ...] = ()
+    """The code of each of those sentences. Release 0.4.0 sends none."""
 
 
 class Tree(Struct, frozen=True, omit_defaults=True):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""docs/reference/problems.md lists exactly the codes that problems can have."""
+"""docs/reference/problems.md lists exactly the codes of problems, and of what was not checked."""
 
 from __future__ import annotations
 
@@ -9,7 +9,9 @@ from collections.abc import Iterator
 from typing import get_args
 
 from ha.client.forecast import record
+from ha.client.status import drills
 from ha.config.validation.finding import Kind
+from ha.drill import model as drill_job
 from tests.architecture.messages import REPOSITORY
 
 MAKERS = re.compile(r"from ha\.(client\.problems|admin\.adoption\.model) import")
@@ -40,8 +42,23 @@ def codes_in_source() -> Iterator[str]:
                     yield from literals(value)
 
 
+def unchecked_codes_in_source() -> Iterator[str]:
+    for path in (REPOSITORY / "ha").rglob("*.py"):
+        source = path.read_text()
+        for node in ast.walk(ast.parse(source)) if "not_checked(" in source else ():
+            match node:
+                case ast.Call(ast.Name("not_checked"), [code, *_]):
+                    yield from literals(code)
+
+
+def codes_in(text: str) -> list[str]:
+    return sorted(code for cell in re.findall(r"(?m)^\| (`[^|]*)", text) for code in re.findall("`(.*?)`", cell))
+
+
 def test_the_reference_lists_each_code_once() -> None:
     page = (REPOSITORY / "docs/reference/problems.md").read_text()
-    listed = [code for cell in re.findall(r"(?m)^\| (`[^|]*)", page) for code in re.findall("`(.*?)`", cell)]
-    assert sorted(listed) == sorted({*codes_in_source(), *get_args(Kind), *record.CODES})
-    assert all(re.fullmatch("[a-z]+(-[a-z]+)*", code) for code in listed)
+    problems, unchecked = map(codes_in, page.split("## What was not checked"))
+    assert problems == sorted({*codes_in_source(), *get_args(Kind), *record.CODES})
+    assert unchecked == sorted({*unchecked_codes_in_source(), *drills.UNCHECKED_CODES, *drill_job.UNCHECKED_CODES})
+    assert set(problems) & set(unchecked) == set()
+    assert all(re.fullmatch("[a-z]+(-[a-z]+)*", code) for code in (*problems, *unchecked))

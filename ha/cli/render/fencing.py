@@ -16,7 +16,7 @@ from ha.cli.render import terminal
 from ha.cli.render.terminal import Styled
 from ha.cli.render.xml_result import XmlResult
 from ha.client.fence_state.document import as_document, nodes_by_obstacle
-from ha.client.fence_state.sbd_slots import unchecked_slot_notes
+from ha.client.fence_state.sbd_slots import unchecked_slots
 from ha.client.rehearsal.model import Survival
 from ha.stonith.msg import DeviceDrill, FencingStatus, NodeFencing
 
@@ -53,8 +53,8 @@ def show(answer: FencingStatus, now_s: float, survivals: Sequence[Survival] = ()
         )
     for sentence in (*_power_off_lines(answer), *_lease_lines(answer), *_survival_lines(survivals)):
         terminal.line(sentence)
-    for note in unchecked_slot_notes(answer):
-        terminal.line(f"{note}.")
+    for slot in unchecked_slots(answer):
+        terminal.line(f"{slot.text}.")
     if not answer.findings:
         terminal.line(Styled("Every node can be fenced, as far as a test without switching can show.", "good"))
         return

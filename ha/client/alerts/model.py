@@ -106,8 +106,10 @@ class Threat(Struct):
     first_seen_ms: int
     subjects: tuple[str, ...]
     unchecked: set[str]
-    """Digests of what the status could not check when it last had the warning. These gaps do not hide it."""
+    """Like `gaps`, but of the sentences. Release 0.4.0 reads and writes only these."""
     absent_since_ms: int | None = None
+    gaps: set[str] | None = None
+    """Digests of the codes and subjects of what was not checked when the warning was last seen. They do not hide it."""
 
 
 class Threats(Struct):

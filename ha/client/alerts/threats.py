@@ -58,7 +58,9 @@ class _Review:
         self.threats, self._evidence, self._now_ms = threats, evidence, evidence.now_ms
         self.notices: list[Notice] = []
         self._warnings = _warnings(evidence)
-        self._unchecked = {wording.digest(each, 0) for each in evidence.status.unchecked}
+        unchecked = evidence.status.unchecked_items
+        self._gaps = {wording.digest(" ".join((each.code, *each.subjects)), 0) for each in unchecked}
+        self._sentences = {wording.digest(each.text, 0) for each in unchecked}
 
     def track_present(self) -> None:
         seen, reported = self.threats.seen, self._reported()
@@ -67,7 +69,7 @@ class _Review:
                 seen.pop(key, None)
             elif key in seen or len(seen) < MAX_TRACKED:
                 first_seen_ms = min(seen[key].first_seen_ms, self._now_ms) if key in seen else self._now_ms
-                seen[key] = Threat(first_seen_ms, warning.subjects, self._unchecked)
+                seen[key] = Threat(first_seen_ms, warning.subjects, self._sentences, gaps=self._gaps)
 
     def drop_absent(self) -> None:
         accepted = {each.id for each in self._evidence.status.accepted if each.problem is not None}
@@ -120,7 +122,11 @@ class _Review:
 
     def _is_checked(self, threat: Threat) -> bool:
         is_silent = any(each.code in (*NO_ANSWER, "worker-down") for each in self._evidence.status.problems)
-        return not (self._evidence.is_changing or is_silent) and self._unchecked <= threat.unchecked
+        if self._evidence.is_changing or is_silent:
+            return False
+        if threat.gaps is None:  # a DC of release 0.4.0 has stored it
+            return self._sentences <= threat.unchecked
+        return self._gaps <= threat.gaps
 
 
 def _delay_ms(warning: Problem) -> int:

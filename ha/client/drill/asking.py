@@ -12,7 +12,7 @@ import msgspec
 from ha.cib.language.node_names import node_key
 from ha.client.source.member_reports import MemberReport, member_reports
 from ha.client.source.workers import ask
-from ha.client.status.drills import EARLIER_RELEASE
+from ha.client.status.drills import EARLIER_RELEASE, NEEDS_UPGRADE, UNANSWERED
 from ha.crm.msg import DrillProgress, FollowDrill
 from ha.drill.model import Plan, Report
 from ha.root import Root
@@ -28,19 +28,24 @@ class Gap(msgspec.Struct, frozen=True):
     reason: str
     is_interrupted: bool = False
     """Its job had to make way for a resource, and may be repeated."""
+    code: str = UNANSWERED
 
 
 def unfit_nodes(root: Root, nodes: Collection[str]) -> dict[str, Gap]:
     """Return the members that must not be asked. This node's crmd must know the request too, to forward it."""
     own = root.node_name()
     reports = member_reports(root, [own, *map(node_key, nodes)])
-    if reason := _why_unfit(reports[own]):
-        return dict.fromkeys(nodes, Gap(reason if reason == EARLIER_RELEASE else f"this node cannot ask it ({reason})"))
-    return {node: Gap(reason) for node in nodes if (reason := _why_unfit(reports[node_key(node)]))}
+    if own_gap := _gap_of(reports[own]):
+        if own_gap.code != NEEDS_UPGRADE:
+            own_gap = Gap(f"this node cannot ask it ({own_gap.reason})")
+        return dict.fromkeys(nodes, own_gap)
+    return {node: gap for node in nodes if (gap := _gap_of(reports[node_key(node)]))}
 
 
-def _why_unfit(member: MemberReport) -> str:
-    return EARLIER_RELEASE if member.is_before_0_4 else member.gap or ""
+def _gap_of(member: MemberReport) -> Gap | None:
+    if member.is_before_0_4:
+        return Gap(EARLIER_RELEASE, code=NEEDS_UPGRADE)
+    return Gap(member.gap) if member.gap else None
 
 
 def run_jobs(root: Root, plans: Mapping[str, Plan], deadline: float) -> dict[str, Report | Gap]:

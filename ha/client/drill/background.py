@@ -14,6 +14,7 @@ import time
 from msgspec.structs import replace
 
 from ha.cib.language.options import ClusterOptions
+from ha.client.problems import Problem
 from ha.client.source.cib import read_cib
 from ha.client.source.waits import dc_state
 from ha.client.status import drills
@@ -57,7 +58,7 @@ def _wait_s(record: Record, now_s: int) -> int:
 
 
 def _needs_retry(record: Record) -> bool:
-    has_failure = any(reason != drills.EARLIER_RELEASE for reason in record.gaps.values())
+    has_failure = any(record.code_of_gap(node) != drills.NEEDS_UPGRADE for node in record.gaps)
     return bool(record.findings) or (has_failure and bool(record.interval_s))
 
 
@@ -93,7 +94,7 @@ def _drill_what_is_due(root: Root, cib: bytes, record: Record, stamp: str) -> Re
         cost_s = RETRY_FACTOR * run.processor_ms // 1000 if is_follow_up else 0
         record = replace(record, retry_at_s=now_s + min(max(RETRY_S, cost_s), MAX_RETRY_S))
     if not interval_s:
-        record = replace(record, findings=tuple(x for x in record.findings if not isinstance(x.finding, str)))
+        record = replace(record, findings=tuple(x for x in record.findings if isinstance(x.coded, Problem)))
     if is_complete:
         record = replace(record, drilled_at_s=now_s, next_validation=next(iter(run.postponed), ""))
     drills.store(root, record)

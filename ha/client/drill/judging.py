@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
+from typing import TypeAlias
 
 from msgspec.structs import replace
 
@@ -12,13 +13,16 @@ from ha.client.drill.model import Result
 from ha.client.drill.places import is_created_by_a_start, is_deficient, is_supplied
 from ha.client.drill.supplies import Supplies
 from ha.client.drill.tasks import Task
-from ha.client.problems import Problem, distinct, warning
+from ha.client.problems import Problem, Unchecked, distinct, not_checked, numbered, warning
+from ha.client.status.drills import INCOMPLETE
 from ha.client.status.model import Finding
 from ha.drill.model import Control, Facts, Outcome, Place, Program, Report, Tree, is_below
 from ha.lrm.model import codes
 
 MAX_NAMED_FILES = 5
 PROGRAMS: tuple[Program, ...] = ("validate-all", "preflight")
+Note: TypeAlias = str
+"""A sentence for `Result.notes`. It is only shown."""
 
 
 class Comparison:
@@ -60,20 +64,32 @@ class Comparison:
         """Judge the node. `controls` has those of `controls()` that the reference has run."""
         outcomes = {name: [outcome for each, outcome in controls if each.program == name] for name in PROGRAMS}
         lacking, same = [*self._unit_places(), *self._parameter_places()], list(self._same())
-        found: list[Finding] = [*self._installation(), *lacking, *(x for x in same if isinstance(x, Problem))]
+        found: list[Problem | Note] = [*self._installation(), *lacking, *(x for x in same if isinstance(x, Problem))]
         found += () if lacking else self._validation(outcomes["validate-all"])  # it would repeat the cause
         found += self._preflight(outcomes["preflight"])
         problems = tuple(distinct(each for each in found if isinstance(each, Problem)))
-        unchecked = (*self._own.unchecked, *(each for each in same if isinstance(each, str)))
+        unchecked = tuple(numbered([*self._left_out(), *(each for each in same if isinstance(each, Unchecked))]))
         return Result(
-            self._name, self._node, "failed" if problems else "unchecked" if unchecked else "ok", self._site.is_running,
-            problems, tuple(each for each in found if isinstance(each, str)), unchecked,
-        )  # fmt: skip
+            self._name,
+            self._node,
+            "failed" if problems else "unchecked" if unchecked else "ok",
+            self._site.is_running,
+            problems,
+            notes=tuple(each for each in found if isinstance(each, Note)),
+            unchecked=tuple(each.text for each in unchecked),
+            unchecked_items=unchecked,
+        )
 
     @property
     def is_postponed(self) -> bool:
         """True if the node had no budget left for validate-all."""
         return self._own.validation is not None and self._own.validation.fate == "postponed"
+
+    def _left_out(self) -> Iterator[Unchecked]:
+        """Yield what the node's job could not check."""
+        own_codes = iter(self._own.unchecked_codes)
+        for text in self._own.unchecked:
+            yield not_checked(next(own_codes, INCOMPLETE), [self._name, self._node], text)
 
     def _with_unknown_mounts(self, supplies: Supplies) -> Supplies:
         """Count what only the reference has mounted as supplied, if a predecessor may have mounted it."""
@@ -132,7 +148,7 @@ class Comparison:
         code = "program-missing" if is_program else "file-missing"
         return warning(code, [self._name, node, place.path], text, self._then(remedy))
 
-    def _validation(self, controls: Sequence[Outcome]) -> Iterator[Finding]:
+    def _validation(self, controls: Sequence[Outcome]) -> Iterator[Problem | Note]:
         outcome = self._own.validation
         if outcome is None or outcome.fate == "passed":
             return
@@ -173,7 +189,7 @@ class Comparison:
         is_on_a_device = self._task.validates_a_device and bool(supplies.creators)
         return is_on_a_device or any(is_supplied(each, None, supplies) for each in lacking)
 
-    def _preflight(self, controls: Sequence[Outcome]) -> Iterator[Finding]:
+    def _preflight(self, controls: Sequence[Outcome]) -> Iterator[Problem | Note]:
         outcome, command = self._own.preflight, self._site.subject.preflight.command
         if self._task.preflight_mistake and self._node == next(iter(self._facts)):
             text = f"the preflight of {self._name} cannot run: {self._task.preflight_mistake}"
@@ -211,13 +227,15 @@ class Comparison:
             own, theirs = self._tree(node, path), self._tree(first, path)
             if own.failure or theirs.failure:
                 reason = own.failure or f"on {first}, {theirs.failure}"
-                yield f"{path} was not compared: {reason}"
+                text = f"{path} was not compared: {reason}"
+                yield not_checked("drill-files-unreadable", [name, node, path], text)
             elif node == first:
                 if all(self._tree(each, path) == Tree() for each in self._facts):
                     text = f"{path}, which the preflight of {name} names, exists on no node"
                     yield warning("files-differ", [name, path], text, "correct the path with ha config edit")
             elif self._reports[node].key_id != self._reports[first].key_id:
-                yield f"{path} was not compared: {node} and {first} sign with different keys"
+                text = f"{path} was not compared: {node} and {first} sign with different keys"
+                yield not_checked("drill-keys-differ", [name, node, path], text)
             elif differences := _differences(own, theirs, self._supplies):
                 more = len(differences) - MAX_NAMED_FILES
                 listed = ", ".join(differences[:MAX_NAMED_FILES]) + (f", and {more} more" if more > 0 else "")

@@ -7,7 +7,7 @@ from typing import Literal
 
 from msgspec import Struct
 
-from ha.client.problems import Problem
+from ha.client.problems import Problem, Unchecked
 
 
 class Result(Struct, frozen=True):
@@ -22,7 +22,9 @@ class Result(Struct, frozen=True):
     notes: tuple[str, ...] = ()
     """What was left out on purpose, or has failed without being a finding, and why."""
     unchecked: tuple[str, ...] = ()
-    """What should have been checked and could not be."""
+    """What should have been checked and could not be: the sentences of `unchecked_items`."""
+    unchecked_items: tuple[Unchecked, ...] = ()
+    """The same, with a code for programs."""
 
 
 class Drill(Struct, frozen=True):

@@ -3,15 +3,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 from msgspec.structs import replace
 
 from ha.client.drill.asking import Gap
 from ha.client.drill.model import Result
 from ha.client.drill.tasks import Task
-from ha.client.status.drills import EARLIER_RELEASE, Found, Record
-from ha.client.status.model import Finding
+from ha.client.problems import Unchecked
+from ha.client.status.drills import NEEDS_UPGRADE, Found, Record
 
 MAX_FINDINGS = 100
 """Further findings appear when these have been repaired."""
@@ -26,35 +26,38 @@ def updated(
     """
     record = record or Record()
     watched = {each.name: each for each in tasks if each.is_watched}
-    failed = {node for node, gap in gaps.items() if gap.reason != EARLIER_RELEASE}
+    failed = {node for node, gap in gaps.items() if gap.code != NEEDS_UPGRADE}
     complete = {name: task for name, task in watched.items() if failed.isdisjoint(task.sites)}
     decided = {each.name for each in tasks if each.name in complete or not each.is_watched}
     new = [
-        Found(each.resource, each.node, watched[each.resource].definition, each.is_running, now_s, finding)
+        found
         for each in results
         if each.resource in watched and each.node in watched[each.resource].sites and each.node not in gaps
-        for finding in _findings(each)
+        for found in _findings(each, watched[each.resource].definition, now_s)
     ]
-    repeated = set(map(_identity, new))
+    repeated = {each.coded.id for each in new}
     away = {(name, node) for name, task in watched.items() for node in task.omitted}
     open_findings = (x for x in record.findings if x.resource not in decided or (x.resource, x.node) in away)
-    kept = [each for each in open_findings if _identity(each) not in repeated]
+    kept = [each for each in open_findings if each.coded.id not in repeated]
     asked = {node for task in watched.values() for node in task.sites}
-    reasons = {node: gap.reason for node, gap in gaps.items() if node in asked and not gap.is_interrupted}
+    lacking = {node: Gap(why, code=record.code_of_gap(node)) for node, why in record.gaps.items() if node not in asked}
+    lacking |= {node: gap for node, gap in gaps.items() if node in asked and not gap.is_interrupted}
     return replace(
         record,
-        findings=tuple(sorted([*kept, *new], key=lambda each: isinstance(each.finding, str))[:MAX_FINDINGS]),
-        gaps={node: reason for node, reason in record.gaps.items() if node not in asked} | reasons,
+        findings=tuple(sorted([*kept, *new], key=lambda each: isinstance(each.coded, Unchecked))[:MAX_FINDINGS]),
+        gaps={node: gap.reason for node, gap in lacking.items()},
+        gap_codes={node: gap.code for node, gap in lacking.items()},
         done=tuple(sorted({*record.done, *(task.digest for task in complete.values())})),
     )
 
 
-def _findings(result: Result) -> list[Finding]:
-    return [*result.problems, *(f"the drill of {result.resource} on {result.node}: {x}" for x in result.unchecked)]
-
-
-def _identity(found: Found) -> str:
-    return found.finding if isinstance(found.finding, str) else found.finding.id
+def _findings(result: Result, definition: str, now_s: int) -> Iterator[Found]:
+    origin = result.resource, result.node, definition, result.is_running, now_s
+    for problem in result.problems:
+        yield Found(*origin, problem)
+    for each in result.unchecked_items:
+        text = f"the drill of {result.resource} on {result.node}: {each.text}"
+        yield Found(*origin, text, replace(each, text=text))
 
 
 def only_for(record: Record, tasks: Sequence[Task]) -> Record:
@@ -65,5 +68,6 @@ def only_for(record: Record, tasks: Sequence[Task]) -> Record:
         record,
         findings=tuple(each for each in record.findings if definitions.get(each.resource) == each.definition),
         gaps={node: reason for node, reason in record.gaps.items() if node in nodes},
+        gap_codes={node: code for node, code in record.gap_codes.items() if node in nodes},
         done=tuple(sorted({each.digest for each in tasks}.intersection(record.done))),
     )

@@ -19,6 +19,7 @@ from ha.client.drill.model import Drill, Result
 from ha.client.drill.tasks import Task, tasks_of
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.problems import not_checked
 from ha.client.source.cib import read_cib
 from ha.client.source.idle import await_idle
 from ha.client.source.workers import require_running_cluster
@@ -52,7 +53,7 @@ def drill(root: Root, name: str | None = None, *, timeout_s: float = DEFAULT_TIM
             break
         with ClientError.wrapping(NotConnected, Exit.NOT_CONNECTED):
             await_idle(root, min(deadline, time.monotonic() + IDLE_WAIT_S))
-    now_s, failed = int(time.time()), tuple(x for x, gap in run.gaps.items() if gap.reason != drills.EARLIER_RELEASE)
+    now_s, failed = int(time.time()), tuple(x for x, gap in run.gaps.items() if gap.code != drills.NEEDS_UPGRADE)
     record = recording.updated(drills.load(root), run.tasks, run.results, run.gaps, now_s)
     if name is None and not failed:
         record = replace(recording.only_for(record, run.tasks), drilled_at_s=now_s)
@@ -108,7 +109,10 @@ class Run:
                 if node in reports:
                     result = comparisons[task.name, node].result(controls[task.name, node])
                 else:
-                    result = Result(task.name, node, "unchecked", site.is_running, unchecked=(self.gaps[node].reason,))
+                    item = not_checked(self.gaps[node].code, [task.name, node], self.gaps[node].reason)
+                    result = Result(
+                        task.name, node, "unchecked", site.is_running, unchecked=(item.text,), unchecked_items=(item,)
+                    )
                 self.results.append(result)
             self.results += [Result(task.name, node, "unchecked", notes=(why,)) for node, why in task.omitted.items()]
 

@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ha.client.fence_state.document import nodes_by_obstacle
-from ha.client.problems import Problem, warning
+from ha.client.problems import Problem, Unchecked, not_checked, warning
 from ha.stonith.msg import FencingStatus
 
 
@@ -17,6 +17,7 @@ def wrong_slots(status: FencingStatus) -> Iterator[Problem]:
             yield warning("sbd-wrong-slot", [each.device, each.node], each.what, each.remedy)
 
 
-def unchecked_slot_notes(status: FencingStatus) -> Iterator[str]:
+def unchecked_slots(status: FencingStatus) -> Iterator[Unchecked]:
     for reason, nodes in nodes_by_obstacle(status.sbd_unchecked_slots).items():
-        yield f"sbd's slot was not checked on {', '.join(nodes)}: {reason}"
+        text = f"sbd's slot was not checked on {', '.join(nodes)}: {reason}"
+        yield not_checked("sbd-slot-unknown", nodes, text)

@@ -15,7 +15,7 @@ from ha.client.forecast.record import DOWN, MAX_EFFECTS, Effect, NodeLoss
 from ha.client.forecast.settings import Settings
 from ha.client.forecast.stored import Forecast
 from ha.client.forecast.wording import service_of, warnings_of
-from ha.client.problems import Problem
+from ha.client.problems import Problem, Unchecked, not_checked
 from ha.config.name_lists import listed
 from ha.lib.masking import mask
 from ha.pe.model.cluster import Cluster
@@ -39,12 +39,14 @@ def make_forecast(
         between_losses()
         diagnoses.append(diagnoser.diagnose(node))
     before = {each.resource: each for each in baseline.resources}
+    unchecked = _unchecked(diagnoses, before)
     return Forecast(
         digest=digest,
         expires_at_s=_expiry(cluster, baseline),
         losses=tuple(_loss(each, before, has_fencing=cluster.fencing_enabled) for each in diagnoses),
         warnings=tuple(map(_masked, warnings_of(diagnoses, before, diagnoser.suspensions, diagnoser.offline))),
-        unchecked=_unchecked(diagnoses, before),
+        unchecked=tuple(each.text for each in unchecked),
+        unchecked_items=unchecked,
         ties={} if cluster.no_quorum_policy == "ignore" else _ties(baseline),
     )
 
@@ -83,7 +85,7 @@ def _effect(outcome: Outcome, before: Placement, diagnosis: Diagnosis) -> Effect
     )  # fmt: skip
 
 
-def _unchecked(diagnoses: list[Diagnosis], before: Mapping[str, Placement]) -> tuple[str, ...]:
+def _unchecked(diagnoses: list[Diagnosis], before: Mapping[str, Placement]) -> tuple[Unchecked, ...]:
     unknown = [
         (service_of(before[each.resource]), diagnosis.node)
         for diagnosis in diagnoses
@@ -94,7 +96,8 @@ def _unchecked(diagnoses: list[Diagnosis], before: Mapping[str, Placement]) -> t
         return ()
     services, nodes = listed(name for name, _ in unknown), listed(node for _, node in unknown)
     question = f"whether {services} would be promoted after the loss of {nodes}"
-    return (f"it is not known {question}, because no other instance has a promotion score",)
+    text = f"it is not known {question}, because no other instance has a promotion score"
+    return (not_checked("promotion-score-unknown", (), text, among=(name for pair in unknown for name in pair)),)
 
 
 def _masked(problem: Problem) -> Problem:

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from ha.attrd.model import VALUE_LIMIT
 from ha.client.forecast.record import NodeLoss
-from ha.client.problems import Problem
+from ha.client.problems import Problem, Unchecked, not_checked
 from ha.client.source import shared_records
 from ha.root import Root
 
@@ -25,10 +25,18 @@ class Forecast(Struct, frozen=True, kw_only=True):
     losses: tuple[NodeLoss, ...] = ()
     warnings: tuple[Problem, ...] = ()
     unchecked: tuple[str, ...] = ()
+    """The sentences of `unchecked_items`. Release 0.4.0 reads and writes only these."""
+    unchecked_items: tuple[Unchecked, ...] = ()
     ties: dict[str, tuple[str, ...]] = {}
     """For each loss that leaves half of the votes: the survivors, which the arbiter is assumed to grant quorum."""
     settings_digest: str = ""
     """Of the votes and times in the files of the node that has made it. Only the DC compares it."""
+
+    def coded_unchecked(self) -> tuple[Unchecked, ...]:
+        """Return `unchecked_items`, also for a forecast of release 0.4.0, whose sentences are all of one kind."""
+        return self.unchecked_items or tuple(
+            not_checked("promotion-score-unknown", (), text) for text in self.unchecked
+        )
 
     def fits(self, digest: str, now_s: int) -> bool:
         """Return True if it holds for the cluster with this digest."""

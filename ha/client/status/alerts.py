@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
-from ha.client.problems import Problem, warning
+from ha.client.problems import Problem, not_checked, warning
 from ha.client.source.alert_deliveries import Delivery
 from ha.client.status.model import Finding
 from ha.client.status.observations import Observations
@@ -19,7 +19,9 @@ from ha.lib.masking import RECIPIENT, STORED, mask, mask_value
 from ha.lrm.model.alerts import settings_of
 from ha.pe.model.cluster import Cluster
 
-UNCHECKED = "the deliveries of alerts were not checked, because attrd has not answered"
+UNCHECKED = not_checked(
+    "deliveries-unknown", (), "the deliveries of alerts were not checked, because attrd has not answered"
+)
 
 
 def has_alerts(cluster: Cluster) -> bool:

@@ -7,7 +7,7 @@ import shlex
 from collections.abc import Iterator
 
 from ha.cib.language.required_links import REQUIRES_LINK, Link, State, link_in_words
-from ha.client.problems import Problem, warning
+from ha.client.problems import Problem, not_checked, warning
 from ha.client.status.model import Finding
 from ha.config.name_lists import listed
 from ha.pe.core.placement.required_links import link_on, needs_link_now
@@ -17,7 +17,7 @@ from ha.pe.view import disabled, is_there, primitives
 
 
 def carrier_findings(cluster: Cluster) -> Iterator[Finding]:
-    """Yield a warning for each link that is down, and a sentence about the nodes that report nothing."""
+    """Yield a warning for each link that is down, and the nodes that report nothing."""
     doubts = list(_doubts(cluster))
     possible = possible_nodes(cluster) if doubts else {}
     down: dict[tuple[Node, str], list[tuple[Resource, str, Link]]] = {}
@@ -33,7 +33,8 @@ def carrier_findings(cluster: Cluster) -> Iterator[Finding]:
         yield _warning(node, subject, [part for part, _, _ in users], *users[0][1:])
     if silent:
         needs = "which needs a cluster node and a DC of release 0.4.0 or later"
-        yield f"no carrier is reported for {REQUIRES_LINK} on {listed(sorted(silent))}, {needs}"
+        text = f"no carrier is reported for {REQUIRES_LINK} on {listed(sorted(silent))}, {needs}"
+        yield not_checked("carrier-unknown", (), text, among=silent)
 
 
 def _doubts(cluster: Cluster) -> Iterator[tuple[Resource, Node, str, Link | None]]:

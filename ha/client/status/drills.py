@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from ha.attrd.model import VALUE_LIMIT
 from ha.cib.language.preflight import ATTRIBUTES
 from ha.client.errors import ClientError
-from ha.client.problems import Problem
+from ha.client.problems import Problem, Unchecked, not_checked
 from ha.client.source import shared_records
 from ha.client.source.member_reports import MemberReport
 from ha.client.source.optional import ANSWER_TIMEOUT_MS
@@ -29,6 +29,9 @@ from ha.root import Root
 
 OWNER, NAME = "#readiness", "resource-drill"
 EARLIER_RELEASE = "it runs an earlier release"
+"""It must keep its words, because release 0.4.0 recognises it in the record."""
+NEEDS_UPGRADE, UNANSWERED, INCOMPLETE = UNCHECKED_CODES = "drill-needs-upgrade", "drill-unanswered", "drill-incomplete"
+"""The last stands for what release 0.4.0 has reported without a code."""
 MIN_INTERVAL_S = 10
 GRACE_S = 1_800
 """How late a drill may be. It can wait for a busy cluster, and then take some minutes."""
@@ -36,7 +39,7 @@ _ENDED_BY_A_START = frozenset({"agent", "unit-unusable", "program-missing", "fil
 """The problems that a successful start on the node disproves."""
 
 
-class Found(Struct, frozen=True):
+class Found(Struct, frozen=True, omit_defaults=True):
     resource: str
     node: str
     definition: str
@@ -44,13 +47,23 @@ class Found(Struct, frozen=True):
     was_running: bool
     at_s: int
     finding: Problem | str
-    """A sentence says what could not be checked."""
+    """A sentence is that of `unchecked`. Release 0.4.0 reads and writes only this field."""
+    unchecked: Unchecked | None = None
+
+    @property
+    def coded(self) -> Finding:
+        """The finding with its code, whichever release has stored it."""
+        if isinstance(self.finding, Problem):
+            return self.finding
+        return self.unchecked or not_checked(INCOMPLETE, [self.resource, self.node], self.finding)
 
 
 class Record(Struct, frozen=True, omit_defaults=True):
     findings: tuple[Found, ...] = ()
     gaps: dict[str, str] = {}
     """Why each of these nodes could not be drilled."""
+    gap_codes: dict[str, str] = {}
+    """The code of each of `gaps`. Release 0.4.0 stores none."""
     drilled_at_s: int = 0
     """When all resources were last drilled."""
 
@@ -63,6 +76,10 @@ class Record(Struct, frozen=True, omit_defaults=True):
     retry_at_s: int = 0
     next_validation: str = ""
     """The resource at which the budget for validate-all has ended."""
+
+    def code_of_gap(self, node: str) -> str:
+        """Return the code for a node in `gaps`, whichever release has stored it."""
+        return self.gap_codes.get(node) or (NEEDS_UPGRADE if self.gaps[node] == EARLIER_RELEASE else UNANSWERED)
 
 
 def load(root: Root) -> Record | None:
@@ -83,7 +100,8 @@ def read_findings(root: Root, cluster: Cluster, reports: Mapping[str, MemberRepo
     try:
         return list(drill_findings(cluster, load(root), settled_s))
     except ClientError as error:
-        return [f"the result of the resource drill cannot be read: {error}"] if interval_s(cluster) else []
+        text = f"the result of the resource drill cannot be read: {error}"
+        return [not_checked("drill-unreadable", (), text)] if interval_s(cluster) else []
 
 
 def drill_findings(cluster: Cluster, record: Record | None, settled_s: int) -> Iterator[Finding]:
@@ -93,17 +111,18 @@ def drill_findings(cluster: Cluster, record: Record | None, settled_s: int) -> I
     for each in record.findings:
         if not _still_holds(each, instances.get(each.resource, []), cluster.node(each.node)):
             continue
-        if isinstance(each.finding, str):
-            yield from [each.finding] if interval else []
+        if isinstance(each.coded, Unchecked):
+            yield from [each.coded] if interval else []
         elif interval or cluster.now - each.at_s < GRACE_S:  # a DC of an earlier release would never end it
-            yield replace(each.finding, checked_at_s=each.at_s)
+            yield replace(each.coded, checked_at_s=each.at_s)
     if not interval or sum(not node.is_remote_kind for node in cluster.nodes) < 2:
         return
     for name, reason in record.gaps.items():
         if _is_drilled(cluster.node(name)):
-            yield f"the resource drill has left out {name}: {reason}"
+            yield not_checked(record.code_of_gap(name), [name], f"the resource drill has left out {name}: {reason}")
     if (cluster.now - record.drilled_at_s - interval if record.drilled_at_s else settled_s) > GRACE_S:
-        yield "the resource drill is overdue; to run it now: ha resource drill"
+        text = "the resource drill is overdue; to run it now: ha resource drill"
+        yield not_checked("drill-overdue", (), text)
 
 
 def instances_by_id(cluster: Cluster) -> dict[str, list[Resource]]:
@@ -119,7 +138,7 @@ def _still_holds(found: Found, instances: list[Resource], node: Node | None) -> 
     if not instances or not _is_drilled(node) or why_unwatched(instances):
         return False
     is_running = any(node in each.active and not (each.failed or each.pending_action == "start") for each in instances)
-    if is_running and not found.was_running and getattr(found.finding, "code", "") in _ENDED_BY_A_START:
+    if is_running and not found.was_running and found.coded.code in _ENDED_BY_A_START:
         return False
     return definition_of(instances[0]) == found.definition
 

@@ -9,8 +9,8 @@ from msgspec.structs import replace
 
 from ha.client.fence_state.arming import disarmed_for_s
 from ha.client.fence_state.prediction import CHECK_DEVICES, Fence, Fencer
-from ha.client.fence_state.sbd_slots import unchecked_slot_notes, wrong_slots
-from ha.client.problems import Problem, error, warning
+from ha.client.fence_state.sbd_slots import unchecked_slots, wrong_slots
+from ha.client.problems import Problem, error, not_checked, warning
 from ha.client.status.members import online_members
 from ha.client.status.model import Finding
 from ha.client.status.nodes import START
@@ -33,9 +33,10 @@ def fencing_findings(cluster: Cluster, observed: Observations) -> Iterator[Findi
         return
     if observed.fencing is not None:
         yield from wrong_slots(observed.fencing)
-        yield from unchecked_slot_notes(observed.fencing)
+        yield from unchecked_slots(observed.fencing)
     elif observed.node is not None:
-        yield "the fence devices were not checked, because stonithd has not answered"
+        text = "the fence devices were not checked, because stonithd has not answered"
+        yield not_checked("fence-devices-unknown", (), text)
     try:
         fencer = Fencer(cluster.document.root, cluster.now, observed.fencing)
     except ConfigurationError as failure:
@@ -68,7 +69,8 @@ def fencing_findings(cluster: Cluster, observed: Observations) -> Iterator[Findi
         text = f"{listed(dependent)} cannot be fenced without {absent}: {'; '.join(dict.fromkeys(dependent.values()))}"
         yield warning("fencer-offline", (), text, f"on {absent}: {START}; or {CHECK_DEVICES}", among=dependent)
     if untested and observed.fencing is not None:
-        yield f"no test has shown yet that a fence device has {listed(untested)}; to test now: ha fencing drill"
+        text = f"no test has shown yet that a fence device has {listed(untested)}; to test now: ha fencing drill"
+        yield not_checked("fence-target-untested", (), text, among=untested)
 
 
 def _without_device(node: str, unfenceable: Problem) -> Problem:

@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from ha.cib.language.node_names import node_key
-from ha.client.problems import Problem, warning
+from ha.client.problems import Problem, not_checked, warning
 from ha.client.status.links import Reception, link_problems
 from ha.client.status.model import Finding
 from ha.client.status.newcomers import never_joined
@@ -42,9 +42,15 @@ def live_findings(cluster: Cluster, observed: Observations) -> Iterator[Finding]
         lacking = [name for name in sorted(reports) if name not in votings or name not in receptions]
         earlier = [name for name in lacking if reports[name].release.startswith("0.3.")]
         if earlier:
-            yield f"the votes and the checks on {listed(earlier)} cannot be checked before the upgrade to release 0.4.0"
+            text = (
+                f"the votes and the checks on {listed(earlier)} cannot be checked before the upgrade to release 0.4.0"
+            )
+            yield not_checked("votes-need-upgrade", (), text, among=earlier)
         if silent := [name for name in lacking if name not in earlier]:
-            yield f"the links and votes of {listed(silent)} were not checked, because heartbeat or ccm has not answered"
+            text = (
+                f"the links and votes of {listed(silent)} were not checked, because heartbeat or ccm has not answered"
+            )
+            yield not_checked("votes-unknown", (), text, among=silent)
 
 
 def _failing_checks(reports: Mapping[str, NodeReport]) -> Iterator[Problem]:

@@ -16,7 +16,7 @@ from ha.client.forecast.digest import digest_of, has_steady_nodes, is_at_rest, n
 from ha.client.forecast.record import NEEDS_NODE, NO_FAILOVER, SUSPENDED, NodeLoss
 from ha.client.forecast.stored import Forecast
 from ha.client.forecast.suspensions import suspensions_of
-from ha.client.problems import Problem, warning
+from ha.client.problems import Problem, Unchecked, not_checked, warning
 from ha.client.source.arbiter import arbiter_of
 from ha.client.status.model import Finding
 from ha.client.status.observations import Observations
@@ -25,8 +25,16 @@ from ha.pe.view import is_there, primitives
 
 SMALL = 60
 """The most instances times nodes that the status rehearses itself."""
-PENDING = "the rehearsal of each node's loss is pending, because the cluster has changed; to run it now: ha rehearse"
-NOT_ON_DC = "the loss of each node was not rehearsed, because the DC runs an earlier release; to do it: ha rehearse"
+PENDING = not_checked(
+    "rehearsal-pending",
+    (),
+    "the rehearsal of each node's loss is pending, because the cluster has changed; to run it now: ha rehearse",
+)
+NOT_ON_DC = not_checked(
+    "rehearsal-needs-upgrade",
+    (),
+    "the loss of each node was not rehearsed, because the DC runs an earlier release; to do it: ha rehearse",
+)
 
 
 class Outlook(Struct, frozen=True):
@@ -63,7 +71,8 @@ class LossCheck:
         try:
             return self._current(self._rehearsed())
         except Exception as failure:  # whatever goes wrong in a rehearsal, the operator needs the rest of the status
-            return self._earlier(f"the loss of each node could not be rehearsed: {type(failure).__name__}: {failure}")
+            text = f"the loss of each node could not be rehearsed: {type(failure).__name__}: {failure}"
+            return self._earlier(not_checked("rehearsal-failed", (), text))
 
     def _rehearsed(self) -> Forecast:
         from ha.client.forecast.making import make_forecast  # it would add a quarter to the imports of every status
@@ -75,7 +84,7 @@ class LossCheck:
     def _current(self, forecast: Forecast) -> Outlook:
         refused, warnings = self._refused_ties(forecast)
         losses = tuple(refused.get(each.node, each) for each in forecast.losses)
-        return Outlook(losses, (*warnings, *forecast.warnings, *forecast.unchecked))
+        return Outlook(losses, (*warnings, *forecast.warnings, *forecast.coded_unchecked()))
 
     def _refused_ties(self, forecast: Forecast) -> tuple[dict[str, NodeLoss], list[Problem]]:
         """Return the losses after which the arbiter would not vote as assumed, and the warnings that `votes` lacks."""
@@ -88,12 +97,12 @@ class LossCheck:
                     warnings.append(warning(NO_FAILOVER, [lost], text, arbiter.remedy(survivors)))
         return losses, warnings
 
-    def _earlier(self, *sentences: str) -> Outlook:
+    def _earlier(self, *unchecked: Unchecked) -> Outlook:
         stored = self._observed.forecast or Forecast(digest="")
         online = {node.name for node in self._cluster.nodes if is_there(node)}
         losses = tuple(replace(each, is_current=False) for each in stored.losses if each.node in online)
         ties = self._refused_ties(stored)[1] if online.issuperset(stored.ties) else []
-        return Outlook(losses, (*ties, *_lasting(stored, self._cluster, online), *sentences), is_known=False)
+        return Outlook(losses, (*ties, *_lasting(stored, self._cluster, online), *unchecked), is_known=False)
 
 
 def _is_small(cluster: Cluster) -> bool:

@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ha.cib.language.node_names import node_key
-from ha.client.problems import error, warning
+from ha.client.problems import error, not_checked, warning
 from ha.client.source.member_reports import MemberReport
 from ha.client.status.local import down_workers
 from ha.client.status.model import Finding
@@ -46,9 +46,11 @@ def member_findings(cluster: Cluster, observed: Observations) -> Iterator[Findin
         remedy = "try again in a few seconds; if it persists, run there: ha status"
         yield warning("node-not-answering", (), text, remedy, among=silent)
     if earlier:
-        yield f"the workers and monitors on {listed(earlier)} cannot be checked before the upgrade to release 0.3.0"
+        text = f"the workers and monitors on {listed(earlier)} cannot be checked before the upgrade to release 0.3.0"
+        yield not_checked("workers-need-upgrade", (), text, among=earlier)
     if unasked:
-        yield f"the workers and monitors on {listed(unasked)} were not checked"
+        text = f"the workers and monitors on {listed(unasked)} were not checked"
+        yield not_checked("workers-unknown", (), text, among=unasked)
 
 
 def down_on(member: MemberReport) -> dict[str, str]:

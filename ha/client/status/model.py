@@ -9,6 +9,7 @@ from msgspec import Struct
 
 from ha.client.forecast.record import NodeLoss
 from ha.client.problems import Problem as Problem
+from ha.client.problems import Unchecked
 
 NodeState = Literal["online", "standby", "maintenance", "pending", "offline", "unclean"]
 NodeKind = Literal["cluster", "remote", "guest"]
@@ -18,8 +19,8 @@ Verdict = Literal["error", "warning", "busy", "unchecked", "well"]
 """The first that applies: `--check` fails; there is a warning; actions run; something was not checked; all is well."""
 Readiness = Literal["ready", "not-ready", "unknown"]
 """Whether every service would survive the loss of any one node. `unknown` if a part of that could not be checked."""
-Finding: TypeAlias = Problem | str
-"""The result of a check: a problem, or a sentence that says what could not be checked."""
+Finding: TypeAlias = Problem | Unchecked
+"""The result of a check: a problem, or what could not be checked."""
 
 
 class NodeStatus(Struct, frozen=True):
@@ -177,7 +178,7 @@ class Status(Struct, frozen=True):
     bundles: tuple[BundleStatus, ...] = ()
     verdict: Verdict = "unchecked"
     unchecked: tuple[str, ...] = ()
-    """What could not be checked, and why."""
+    """What could not be checked, and why: the sentences of `unchecked_items`."""
     planned: int = 0
     """How many actions the scheduler has left to do."""
     actions: tuple[Action, ...] = ()
@@ -188,6 +189,8 @@ class Status(Struct, frozen=True):
     """The acceptances that have not expired."""
     losses: tuple[NodeLoss, ...] = ()
     """What would happen if each online node failed now. Empty for a cluster of one, and if it was not rehearsed."""
+    unchecked_items: tuple[Unchecked, ...] = ()
+    """What could not be checked, with a code for programs."""
 
     @property
     def accepted_warnings(self) -> tuple[Problem, ...]:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ha.client.problems import error
+from ha.client.problems import error, not_checked
 from ha.client.status.model import Finding
 from ha.client.status.observations import Observations
 from ha.client.status.scheduling import Monitor, SchedulerRun
@@ -43,13 +43,17 @@ def monitor_findings(run: SchedulerRun, observed: Observations, *, is_settled: b
         elif line.node:
             remote.append(line.node)
     if in_doubt:
-        yield f"the monitors of {listed(in_doubt)} could not be checked, because the cluster is changing"
+        text = f"the monitors of {listed(in_doubt)} could not be checked, because the cluster is changing"
+        yield not_checked("monitors-changing", (), text, among=in_doubt)
     if remote:
-        yield f"the monitors on {listed(remote)} are registered, but pacemaker-remoted does not report their last run"
+        text = f"the monitors on {listed(remote)} are registered, but pacemaker-remoted does not report their last run"
+        yield not_checked("monitors-remote", (), text, among=remote)
     if uncovered and observed.node is not None:
-        yield f"no node has reported the monitors on {listed(uncovered)}"
+        text = f"no node has reported the monitors on {listed(uncovered)}"
+        yield not_checked("monitors-unknown", (), text, among=uncovered)
     if run.unmonitored:
-        yield f"no monitor is configured for {listed(run.unmonitored)}, so a failure would go unnoticed"
+        text = f"no monitor is configured for {listed(run.unmonitored)}, so a failure would go unnoticed"
+        yield not_checked("monitors-not-configured", (), text, among=run.unmonitored)
 
 
 def _accounts(observed: Observations) -> tuple[set[str], dict[Monitor, RecurringLine]]:

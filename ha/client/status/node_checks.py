@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from ha.cib.language.node_names import node_key
 from ha.client.check.shared_result import ABOUT_A_RESOURCE, NodeCheck
-from ha.client.problems import Problem, warning
+from ha.client.problems import Problem, not_checked, warning
 from ha.client.source.member_reports import MemberReport
 from ha.client.status.members import online_members
 from ha.client.status.model import Finding
@@ -20,7 +20,7 @@ from ha.pe.view import primitives
 FIRST_CHECK_MS = 120_000
 """For this long after a change of the membership, a node need not have a record yet. rmd has checked it at its start.
 """
-NO_ANSWER = "the nodes' configuration checks could not be read from attrd"
+NO_ANSWER = not_checked("node-checks-unreadable", (), "the nodes' configuration checks could not be read from attrd")
 
 
 def node_check_findings(
@@ -45,12 +45,15 @@ def node_check_findings(
     yield from _boot_warnings(fresh)
     for name, record in fresh.items():
         if record.omitted:
-            yield f"{record.omitted} more findings on {name} are not listed; run there: ha config check"
+            text = f"{record.omitted} more findings on {name} are not listed; run there: ha config check"
+            yield not_checked("node-check-truncated", [name], text)
     if earlier:
-        yield f"the configuration check of {listed(earlier)} is not available before the upgrade to release 0.4.0"
+        text = f"the configuration check of {listed(earlier)} is not available before the upgrade to release 0.4.0"
+        yield not_checked("node-check-needs-upgrade", (), text, among=earlier)
     if missing:
         remedy = "check that the clocks agree and that toolsd runs there, and see its lines in: ha log show"
-        yield f"there is no recent configuration check of {listed(missing)}; {remedy}"
+        text = f"there is no recent configuration check of {listed(missing)}; {remedy}"
+        yield not_checked("node-check-missing", (), text, among=missing)
 
 
 def _has_just_joined(member: MemberReport) -> bool:

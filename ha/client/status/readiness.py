@@ -22,7 +22,7 @@ _NO_RECOVERY = ("fencing-disarmed", "no-fence-device")
 
 
 def readiness_findings(cluster: Cluster, observed: Observations) -> Iterator[Finding]:
-    """Yield a warning for each threat to the next failover, and a sentence for each part that was not checked."""
+    """Yield a warning for each threat to the next failover, and each part that was not checked."""
     yield from live_findings(cluster, observed)
     yield from carrier_findings(cluster)
     yield from observed.readiness

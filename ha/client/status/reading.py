@@ -22,7 +22,7 @@ from ha.client.exit_codes import Exit
 from ha.client.fence_state import history
 from ha.client.forecast import stored
 from ha.client.forecast.settings import live_settings
-from ha.client.problems import Problem
+from ha.client.problems import Problem, not_checked
 from ha.client.source import alert_deliveries, shared_records
 from ha.client.source.access import sees_whole_cib
 from ha.client.source.cib import read_cib
@@ -211,7 +211,8 @@ def _node_findings(
 ) -> Iterator[Finding]:
     """Yield the problems of this node's tie-breaker, saved configurations and peers."""
     if are_files_closed(root):
-        yield "this node's state files, such as the tie-breaker's, can be read only by root while enable-acl is set"
+        text = "this node's state files, such as the tie-breaker's, can be read only by root while enable-acl is set"
+        yield not_checked("state-files-closed", [root.node_name()], text)
     if corosync is None:
         yield from tie_breaker_findings(root)
     yield from newer_configurations(root.node_name(), root.cib_dir)
@@ -235,7 +236,8 @@ def _pair_status(root: Root) -> Status:
     last = (*(() if "heartbeat" in down else _peer_problems(root, peers)), *links, *_check_problems(root, None, None))
     status = status_of_pair(holding, _cluster_name(root))
     nodes = tuple(replace(each, release=__version__) if each.name == holding.node else each for each in status.nodes)
-    unchecked = f"without a CRM, no resource is monitored, and the workers on {holding.peer} cannot be asked"
+    text = f"without a CRM, no resource is monitored, and the workers on {holding.peer} cannot be asked"
+    unchecked = not_checked("haresources-mode", (), text, among=[holding.peer])
     causes = (*local.worker_problems(root, down), *disk_problems(_disk_faults(root, {}, asks_cib=False), None))
     status = concluded(replace(status, nodes=nodes), (*causes, *status.problems, *last, unchecked))
     return replace(status, readiness=readiness_of(status, is_complete=False))

@@ -24,7 +24,7 @@ from msgspec.structs import replace
 
 from ha.cib.language.acceptances import Acceptance, acceptances_in
 from ha.cib.model.version import version_of
-from ha.client.problems import Check, Problem, distinct, warning
+from ha.client.problems import Check, Problem, Unchecked, distinct, not_checked, numbered, warning
 from ha.client.status import local
 from ha.client.status.accepted import set_aside
 from ha.client.status.actions import slow_actions, slow_stop_problems
@@ -43,10 +43,14 @@ from ha.crm.msg import RestartLoop
 from ha.pe.core.status.failcounts import base_name
 from ha.pe.model.cluster import Cluster
 
-FILE = "a CIB file does not show whether workers and monitors run, and whether fence devices work"
-PARTIAL = (
+FILE = not_checked(
+    "cib-file-only", (), "a CIB file does not show whether workers and monitors run, and whether fence devices work"
+)
+PARTIAL = not_checked(
+    "cib-partial",
+    (),
     "ACLs may hide a part of the CIB from this user, so the scheduler, fencing, monitors and the workers of other "
-    "nodes cannot be checked"
+    "nodes cannot be checked",
 )
 
 
@@ -86,7 +90,7 @@ def judge(cluster: Cluster, observed: Observations) -> Status:
     if observed.is_cib_partial:  # another acceptance may name a hidden resource, whose warning only seems absent
         status = replace(status, accepted=tuple(each for each in status.accepted if each.problem is not None))
     sees_all = observed.node is not None and not observed.is_cib_partial
-    is_complete = outlook.is_known and not any(isinstance(each, str) for each in (*workers, *fencing, *readiness))
+    is_complete = outlook.is_known and not any(isinstance(each, Unchecked) for each in (*workers, *fencing, *readiness))
     return replace(status, readiness=readiness_of(status, is_complete=is_complete, sees_all=sees_all))
 
 
@@ -98,9 +102,11 @@ def concluded(status: Status, findings: Sequence[Finding], acceptances: Iterable
     problems, accepted = set_aside(distinct(each for each in findings if isinstance(each, Problem)), acceptances)
     problems.sort(key=lambda each: each.severity != "error")
     status = replace(status, problems=tuple(problems), accepted=tuple(accepted))
-    unchecked = [each for each in findings if isinstance(each, str)]
-    unchecked += (each.text for each in status.accepted_warnings if each.code in NO_ANSWER)
-    status = replace(status, unchecked=tuple(dict.fromkeys(unchecked)))
+    unchecked = [each for each in findings if isinstance(each, Unchecked)]
+    unanswered = (each for each in status.accepted_warnings if each.code in NO_ANSWER)
+    unchecked += (Unchecked(each.text, each.code, each.subjects, each.id) for each in unanswered)
+    items = tuple(numbered(unchecked))
+    status = replace(status, unchecked=tuple(dict.fromkeys(each.text for each in items)), unchecked_items=items)
     return replace(status, verdict=_verdict(status))
 
 

@@ -9,7 +9,7 @@ from ha.client.alerts.evidence import Evidence
 from ha.client.alerts.model import Threats
 from ha.client.alerts.threats import reminders, reviewed
 from ha.client.forecast.record import NodeLoss
-from ha.client.problems import warning
+from ha.client.problems import not_checked, warning
 from ha.client.status.model import Accepted, NodeStatus, ResourceStatus, Status
 
 
@@ -18,6 +18,8 @@ def threat(code, *subjects):
 
 
 LINK, STUCK = threat("link-down", "eth1", "n2"), threat("no-failover", "web")
+NO_LINKS = not_checked("votes-unknown", (), "the links were not checked", among=["n3"])
+NO_SCORE = not_checked("promotion-score-unknown", (), "a score is unknown")
 
 
 class Story:
@@ -77,7 +79,7 @@ def test_a_warning_that_has_ended_starts_its_clock_again(story):
 
 
 GAPS = [
-    {"planned": 1}, {"unchecked": ("the links were not checked",)}, {"n2": "offline"}, {"quorum": False},
+    {"planned": 1}, {"unchecked_items": (NO_LINKS,)}, {"n2": "offline"}, {"quorum": False},
 ]  # fmt: skip
 
 
@@ -93,12 +95,25 @@ def test_a_silent_member_ends_no_case(reported):
 
 
 def test_a_check_that_was_always_missing_does_not_delay_the_end(story):
-    story.minutes(11, LINK, unchecked=("a score is unknown",))
-    assert story.minutes(2, unchecked=("a score is unknown",)) == ["OVER: link-down"]
+    story.minutes(11, LINK, unchecked_items=(NO_SCORE,))
+    assert story.minutes(2, unchecked_items=(NO_SCORE,)) == ["OVER: link-down"]
+
+
+def test_a_gap_is_recognised_by_its_code_and_subjects(story):
+    story.minutes(11, LINK, unchecked_items=(NO_LINKS,))
+    assert story.minutes(2, unchecked_items=(replace(NO_LINKS, subjects=("n2", "n3")),)) == []
+    assert story.minutes(2, unchecked_items=(replace(NO_LINKS, text="other words"),)) == ["OVER: link-down"]
+
+
+def test_the_gaps_that_release_0_4_has_stored_still_count(story):
+    story.minutes(11, LINK, unchecked_items=(NO_SCORE,))
+    story.record.seen[LINK.id].gaps = None
+    assert story.minutes(2, unchecked_items=(NO_LINKS,)) == []
+    assert story.minutes(2, unchecked_items=(NO_SCORE,)) == ["OVER: link-down"]
 
 
 def test_a_long_gap_ends_the_case_without_claiming_a_repair(reported):
-    assert reported.minutes(31, unchecked=("the links were not checked",)) == ["OVER: link-down (unchecked)"]
+    assert reported.minutes(31, unchecked_items=(NO_LINKS,)) == ["OVER: link-down (unchecked)"]
     assert "its cause may remain" in reported.sent[-1].effect
 
 

@@ -13,6 +13,7 @@ from ha.client.metrics import cluster_families, failover_families, node_families
 from ha.client.metrics.exposition import FORMATS, accepted_format, render
 from ha.client.metrics.family import Family
 from ha.client.metrics.reading import read_metrics
+from ha.client.problems import not_checked
 from ha.client.status.from_cib import status_of
 from ha.crm.msg import State
 from ha.heartbeat.msg import Nodes
@@ -179,7 +180,7 @@ def test_readiness_is_1_or_0_or_absent_and_an_accepted_warning_is_counted_apart(
 
     warned = 'ha_cluster_warnings{{accepted="{}",check="readiness",code="link-down",subject="n2"}} 1'.format
     assert samples() == ["ha_cluster_ready 1"]
-    assert samples(readiness=("the drill has not run",)) == []
+    assert samples(readiness=(not_checked("drill-overdue", (), "the drill has not run"),)) == []
     assert samples(readiness=(THREAT,))[-2:] == ["ha_cluster_ready 0", warned("false")]
     assert samples(accepting(THREAT.id, "n2"), readiness=(THREAT,)) == ["ha_cluster_ready 1", warned("true")]
 

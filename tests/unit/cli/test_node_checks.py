@@ -136,13 +136,14 @@ def test_only_a_node_that_has_just_joined_may_lack_a_record():
     new = member("n2", view_age_ms=FIRST_CHECK_MS - 1)
     assert found(new, n2=None) == []
     for findings in (found(n2=None), found(new, n2=record(NO_AGENT, expires_at_s=NOW))):
-        assert len(findings) == 1 and findings[0].startswith("there is no recent configuration check of n2;")
+        assert ids(findings) == ["node-check-missing"]
+        assert findings[0].text.startswith("there is no recent configuration check of n2;")
 
 
 @pytest.mark.parametrize("earlier", [member("n2", "0.3.0", 0), MemberReport("n2", gap="earlier release")])
 def test_an_earlier_release_is_not_checked(earlier):
-    (sentence,) = found(earlier, n2=None)
-    assert "of n2 is not available before the upgrade" in sentence
+    (item,) = found(earlier, n2=None)
+    assert item.code == "node-check-needs-upgrade" and "of n2 is not available before the upgrade" in item.text
 
 
 def test_an_offline_node_and_a_cluster_of_one_are_exempt():
@@ -258,4 +259,4 @@ def test_a_record_fits_into_an_attribute_and_has_no_password(node):
 
     stored = shared_result.share(node.root, "", view(), [error("worker", [str(n)], text(), text()) for n in range(300)])
     assert len(node.attributes["n1", NODE_CHECK]) < VALUE_LIMIT and "s3cret" not in repr(stored)
-    assert f"{300 - MAX_FINDINGS} more findings on n2" in found(n2=replace(stored, expires_at_s=NOW + 1))[-1]
+    assert f"{300 - MAX_FINDINGS} more findings on n2" in found(n2=replace(stored, expires_at_s=NOW + 1))[-1].text

@@ -8,7 +8,7 @@ from ha.cib.language.acceptances import Acceptance, pair_name, pair_value
 from ha.cli.render.screen import Screen
 from ha.cli.render.status import status_lines
 from ha.client.forecast.record import Effect, NodeLoss
-from ha.client.problems import error, warning
+from ha.client.problems import error, not_checked, warning
 from ha.client.source.member_reports import MemberReport
 from tests.unit.cli.test_verdict import STOPPED_A, cluster, member, status, worker
 from tests.unit.pe.small_cib import NOW
@@ -29,7 +29,7 @@ def test_a_healthy_cluster_is_ready():
 @pytest.mark.parametrize(
     "judged",
     [
-        lambda: status(readiness=("the drill has not run",)),
+        lambda: status(readiness=(not_checked("drill-overdue", (), "the drill has not run"),)),
         lambda: status(cluster(resources=STOPPED_A), dc={"idle": False}),
         lambda: status(fencing=None),
         lambda: status(None, SILENT),
@@ -37,7 +37,7 @@ def test_a_healthy_cluster_is_ready():
         lambda: status(node=None, reports={}),
         lambda: status(is_cib_partial=True),
     ],
-    ids=["sentence", "busy", "no stonithd", "silent member", "earlier release", "file", "ACLs"],
+    ids=["drill", "busy", "no stonithd", "silent member", "earlier release", "file", "ACLs"],
 )
 def test_readiness_is_unknown_while_a_part_was_not_checked(judged):
     assert judged().readiness == "unknown"
@@ -46,7 +46,7 @@ def test_readiness_is_unknown_while_a_part_was_not_checked(judged):
 @pytest.mark.parametrize(
     "judged",
     [
-        lambda: status(readiness=(THREAT, "the drill has not run")),
+        lambda: status(readiness=(THREAT, not_checked("drill-overdue", (), "the drill has not run"))),
         lambda: status(readiness=(THREAT,), is_cib_partial=True),
         lambda: status(cluster(fenced="n1 n2")),
         lambda: status(cluster(options={"stonith-enabled": "true", "fencing-disarmed-until": str(NOW + 60)})),
@@ -73,6 +73,8 @@ def test_an_accepted_warning_that_becomes_an_error_counts_again():
 def test_accepting_that_a_node_does_not_answer_does_not_check_it():
     found = status(accepting("node-not-answering", "n3"), SILENT)
     assert (found.verdict, found.readiness, found.problems) == ("unchecked", "unknown", ())
+    (item,), (accepted,) = found.unchecked_items, found.accepted_warnings
+    assert (item.id, found.unchecked) == (accepted.id, (accepted.text,))
 
 
 def test_a_user_under_acls_sees_no_acceptance_of_a_warning_that_may_be_hidden():

@@ -176,6 +176,7 @@ def test_a_resource_without_a_monitor_is_not_checked():
     history = {"n2": {"a": operation("a", "start", "n2")}} | absent("a", ["n1", "n3"])
     found = status(cluster(resources=primitive("a", monitor_s=0), history=[history]), member("n2", recurring=()))
     assert found.verdict == "unchecked" and found.unchecked[0].startswith("no monitor is configured for a")
+    assert [(each.code, each.subjects) for each in found.unchecked_items] == [("monitors-not-configured", ("a",))]
 
 
 # Workers

@@ -120,3 +120,4 @@ def test_the_files_that_differ_are_named():
 def test_files_that_cannot_be_compared_are_unchecked():
     one, other = Tree({"/e": "1"}), Tree({"/e": "2"})
     assert compared(one, other, "another").outcome == compared(Tree(failure="too large"), one).outcome == "unchecked"
+    assert [each.code for each in compared(one, other, "another").unchecked_items] == ["drill-keys-differ"]

@@ -9,7 +9,6 @@ from lxml import etree
 from ha.cib.msg import Version
 from ha.client.drill import background, running
 from ha.client.drill.asking import Gap
-from ha.client.problems import Problem
 from ha.client.source import shared_records
 from ha.client.status import drills
 from ha.crm.msg import State
@@ -52,7 +51,10 @@ class Dc:
 
     def findings(self, settled_s=0):
         found = drills.drill_findings(self.view(), drills.load(None), settled_s)
-        return [each.id if isinstance(each, Problem) else each for each in found]
+        return [each.id for each in found]
+
+    def texts(self):
+        return [each.text for each in drills.drill_findings(self.view(), drills.load(None), 0)]
 
     def _state(self, _):
         return State(request_id="", node="n1", fsm="S_IDLE", idle=True, version=Version(0, self.epoch, 0))
@@ -110,7 +112,8 @@ def test_a_node_that_fails_to_answer_is_not_checked_and_keeps_its_finding(dc):
     dc.refresh()
     dc.gaps["n2"] = Gap("its job has failed")
     dc.refresh(60)
-    assert dc.findings() == [WARNING, "the resource drill has left out n2: its job has failed"]
+    assert dc.findings() == [WARNING, "drill-unanswered:n2"]
+    assert dc.texts()[1] == "the resource drill has left out n2: its job has failed"
     dc.gaps, dc.facts = {}, {}
     assert (dc.refresh(60), dc.findings()) == (["app", "p0"], [])
 
@@ -124,10 +127,22 @@ def test_a_finding_returns_with_its_node(dc):
 
 
 def test_a_node_of_an_earlier_release_is_not_asked_and_not_checked(dc):
-    dc.unfit["n2"] = Gap(drills.EARLIER_RELEASE)
-    assert (dc.refresh(), len(dc.findings())) == ([], 1)
+    dc.unfit["n2"] = Gap("any words", code=drills.NEEDS_UPGRADE)
+    assert (dc.refresh(), dc.findings()) == ([], ["drill-needs-upgrade:n2"])
     dc.unfit.clear()
     assert (dc.refresh(60), dc.configure(TWO + HOURLY).refresh(), dc.findings()) == ([], ["p0", "app"], [])
+
+
+@pytest.mark.parametrize(("codes", "code"), [(("drill-out-of-time",), "drill-out-of-time"), ((), "drill-incomplete")])
+def test_what_a_job_has_left_out_is_stored_so_that_release_0_4_can_read_and_write_it(dc, codes, code):
+    dc.facts["app", "n2"] = Facts(unchecked=("late",), unchecked_codes=codes)
+    dc.refresh()
+    assert dc.findings() == [f"{code}:app,n2"]
+    record = shared_records.decode(dc.stored, dict)
+    assert dc.texts() == [record["findings"][0]["finding"]] == ["the drill of app on n2: late"]
+    del record["findings"][0]["unchecked"]
+    dc.stored = shared_records.encode(record | {"gaps": {"n1": "it runs an earlier release", "n2": "crmd down"}})
+    assert dc.findings() == ["drill-incomplete:app,n2", "drill-needs-upgrade:n1", "drill-unanswered:n2"]
 
 
 def test_an_interrupted_drill_records_nothing(dc):

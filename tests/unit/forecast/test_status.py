@@ -50,18 +50,18 @@ def test_a_small_cluster_is_rehearsed_at_once(idle):
     status = cluster.set("n2", "master-db", "-INFINITY").status(healthy)
     assert warned(status) == ["no-failover:db-clone"] and status.readiness == "not-ready" and status.passes_check
     assert [(each.survives, each.is_current) for each in status.losses] == [(False, True), (True, True)]
-    assert losses.PENDING not in status.unchecked
+    assert losses.PENDING not in status.unchecked_items
 
 
 def test_a_large_cluster_keeps_its_warnings_until_the_next_rehearsal(idle, large):
     cluster = unfit(idle)
     forecast = cluster.forecast()
     fitting = cluster.status(forecast)
-    assert warned(fitting) == ["no-failover:db-clone"] and losses.PENDING not in fitting.unchecked
+    assert warned(fitting) == ["no-failover:db-clone"] and losses.PENDING not in fitting.unchecked_items
     status = cluster.set("n1", "master-db", "7").status(forecast)
-    assert warned(status) == ["no-failover:db-clone"] and losses.PENDING in status.unchecked
+    assert warned(status) == ["no-failover:db-clone"] and losses.PENDING in status.unchecked_items
     assert not any(each.is_current for each in status.losses)
-    assert losses.PENDING in cluster.status(None).unchecked
+    assert losses.PENDING in cluster.status(None).unchecked_items
 
 
 def test_while_actions_run_no_warning_comes_or_goes(idle):
@@ -87,7 +87,7 @@ def test_a_rehearsal_that_fails_leaves_the_rest_of_the_status(idle):
 def test_no_forecast_for_one_node_or_under_acls(idle):
     cluster = unfit(idle)
     for status in (idle(("n1",)).status(), cluster.status(cluster.forecast(), is_cib_partial=True)):
-        assert (status.losses, warned(status)) == ((), []) and losses.PENDING not in status.unchecked
+        assert (status.losses, warned(status)) == ((), []) and losses.PENDING not in status.unchecked_items
 
 
 def test_the_digest_covers_only_the_attributes_that_the_scheduler_reads(idle):

@@ -5,6 +5,7 @@ from functools import partial
 
 import pytest
 import yaml
+from msgspec.structs import replace
 
 from ha.client.status.readiness import readiness_warnings
 from ha.pe.view import primitives
@@ -101,6 +102,10 @@ def test_an_absent_promotion_score_is_unknown(idle):
     forecast = idle(**REPLICATED).set("n2", "master-db", None).forecast()
     assert forecast.warnings == ()
     assert forecast.unchecked[0].startswith("it is not known whether db-clone would be promoted after the loss of n1")
+    for stored in (forecast, replace(forecast, unchecked_items=())):  # release 0.4.0 stores no items
+        assert [(x.code, x.text) for x in stored.coded_unchecked()] == [
+            ("promotion-score-unknown", *forecast.unchecked)
+        ]
     assert forecast.losses[0].survives is None
     assert {each.resource for each in forecast.losses[0].effects if each.result == "unknown"} == {"db", "web"}
 

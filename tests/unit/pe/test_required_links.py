@@ -249,7 +249,7 @@ def test_the_status_warns_of_an_address_without_an_interface_and_names_the_nodes
     problem, unchecked = findings(("eth0/up/192.0.2.100", "/missing/192.0.2.100", ""), address("vip", ip="192.0.2.100"))
     assert problem.id == "no-interface:n2,192.0.2.100"
     assert problem.text.startswith("no interface is in the network of 192.0.2.100 on n2")
-    assert "on n3," in unchecked
+    assert (unchecked.code, unchecked.subjects) == ("carrier-unknown", ("n3",)) and "on n3," in unchecked.text
 
 
 def test_the_status_ignores_a_link_that_is_not_needed():
