@@ -24,6 +24,7 @@ from pathlib import Path
 from typing import Literal, NamedTuple
 
 PROC = Path("/proc")
+FIPS_FLAG = PROC / "sys/crypto/fips_enabled"
 GONE = (FileNotFoundError, ProcessLookupError)
 """The errors for a process that was reaped before its file was opened, and before it was read."""
 
@@ -152,6 +153,14 @@ def read(path: str | Path, limit: int = sys.maxsize) -> bytes:
 def read_text(path: str | Path, limit: int = sys.maxsize) -> str:
     """Like `read`, but return text without the last newline."""
     return as_text(read(path, limit)).removesuffix("\n")
+
+
+def has_booted_in_fips_mode() -> bool:
+    """Return True if the kernel is in FIPS mode. A Python with its own OpenSSL does not follow that."""
+    try:
+        return read_text(FIPS_FLAG) == "1"
+    except FileNotFoundError:  # the kernel is built without that mode
+        return False
 
 
 def pids(top: str | Path = PROC) -> list[int]:

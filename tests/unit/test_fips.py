@@ -26,7 +26,8 @@ from ha.heartbeat.io.config import load_authkeys, load_usable_keys
 from ha.heartbeat.model.authkeys import AuthKeys, AuthKeysError, Key
 from ha.heartbeat.model.wire import sealed
 from ha.heartbeat.model.wire.fields import BadSignature, Fields
-from ha.lib.crypto import blake2b, checksum, fips, libcrypto
+from ha.lib import proc
+from ha.lib.crypto import blake2b, checksum, libcrypto
 from ha.mgmtd.security.certificates import create_certificate
 from ha.mgmtd.settings import Settings
 from ha.root import Root
@@ -170,7 +171,7 @@ def test_a_short_secret_for_s3_is_a_failed_request_and_no_crash(tmp_path, fips_m
 
 def test_the_check_warns_of_a_library_that_is_not_validated_and_of_a_slow_checksum(root, monkeypatch):
     flag = root.path("/fips_enabled")
-    monkeypatch.setattr(fips, "KERNEL_FLAG", str(flag))
+    monkeypatch.setattr(proc, "FIPS_FLAG", str(flag))
     for kernel, openssl, is_slow, expected in [
         ("0", 0, False, []), ("1", 0, False, ["fips:n1,library"]), ("1", 1, False, []),
         ("1", 1, True, ["fips:n1,checksum"]),

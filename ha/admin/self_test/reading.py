@@ -37,7 +37,7 @@ def selinux_mode(root: Root) -> Selinux:
 def fips_mode() -> Fips:
     if fips.is_enabled():
         return "on"
-    return "kernel only" if fips.is_enabled_in_kernel() else "off"
+    return "kernel only" if proc.has_booted_in_fips_mode() else "off"
 
 
 def process(root: Root, pid: int) -> Process | None:

@@ -6,6 +6,7 @@ from __future__ import annotations
 import secrets
 
 from ha.heartbeat.model.authkeys import SECRET_BYTES, AuthKeys, Key, Method
+from ha.lib import proc
 from ha.lib.crypto import ciphers, fips
 
 GENERATED: tuple[Method, ...] = (ciphers.UNAPPROVED, ciphers.APPROVED, "hmac-sha256")
@@ -13,7 +14,7 @@ HEADER = "# Keys of the cluster: the same on every node, readable by root alone.
 
 
 def default_method() -> Method:
-    return ciphers.APPROVED if fips.is_enabled() or fips.is_enabled_in_kernel() else ciphers.UNAPPROVED
+    return ciphers.APPROVED if fips.is_enabled() or proc.has_booted_in_fips_mode() else ciphers.UNAPPROVED
 
 
 def new_keys(method: Method | None = None) -> AuthKeys:

@@ -7,12 +7,13 @@ import sys
 from collections.abc import Iterator
 
 from ha.client.problems import Problem, warning
+from ha.lib import proc
 from ha.lib.crypto import checksum, fips
 from ha.root import Root
 
 
 def fips_findings(root: Root) -> Iterator[Problem]:
-    if fips.is_enabled_in_kernel() and not fips.is_enabled():
+    if proc.has_booted_in_fips_mode() and not fips.is_enabled():
         text = f"the kernel is in FIPS mode, but the OpenSSL of {sys.executable} is not: "
         text += "this node does not encrypt with a validated library"
         remedy = "install Heartbeat with the distribution's Python, and activate OpenSSL's FIPS provider"
