@@ -30,10 +30,12 @@ SERVERS = {
     "self-test": "ha.admin.self_test.node",
 }
 """The module whose class `Node` answers the hidden verb `ha cluster serve NAME`."""
+CONNECTION = "connection"
+"""With this NAME, the verb serves all steps of a command. Release 0.4.0 starts a process for each request instead."""
 VERBS_OF_0_3_0 = {
     "adoption": ("cluster", "serve-move"),
     "backup": ("cluster", "serve-backup"),
     "roll": ("cluster", "finish-roll"),
     "rotation": ("keys", "serve-rotation"),
 }
-"""Release 0.3.0 calls and answers only these verbs, so their servers are still reached by them."""
+"""Release 0.3.0 calls and answers only these verbs, so a request without a connection uses them."""

@@ -10,9 +10,8 @@ from typing import TypeVar
 import msgspec
 
 from ha import __version__
-from ha.admin import VERBS_OF_0_3_0
 from ha.admin.kit.server import Reply
-from ha.admin.kit.shell import REACH_TIMEOUT_S, Shell, last_line
+from ha.admin.kit.shell import Shell, last_line, verb_of
 from ha.client.errors import ClientError, caused_by
 from ha.client.exit_codes import Exit
 from ha.client.process.remote_shell import TIMEOUT_S
@@ -46,7 +45,7 @@ def on_all(action: Callable[[str], T], nodes: Iterable[str]) -> dict[str, T]:
 def require_reachable(shell: Shell, nodes: Iterable[str]) -> None:
     """Raise ClientError, which names each node on which `ha` cannot be run. Call it before the first change."""
     try:
-        on_all(lambda node: shell.run(node, "ha", "--version", timeout_s=REACH_TIMEOUT_S), nodes)
+        on_all(shell.reach, nodes)
     except ClientError as error:
         if error.remedy:
             raise caused_by([error], f"{error}\nNothing was changed.") from error
@@ -65,7 +64,7 @@ class Peers:
 
     def __init__(self, shell: Shell, server: str, timeout_s: float = TIMEOUT_S) -> None:
         self.own, self._shell, self._timeout_s = shell.own, shell, timeout_s
-        self._verb = VERBS_OF_0_3_0.get(server, ("cluster", "serve", server))
+        self._server = server
 
     def ask(self, node: str, request: msgspec.Struct, kind: type[T]) -> T:
         """Return a node's answer. Raises ClientError, which names the node."""
@@ -84,9 +83,9 @@ class Peers:
 
     def _exchange(self, node: str, data: bytes) -> bytes:
         try:
-            return self._shell.run(node, "ha", *self._verb, data=data, timeout_s=self._timeout_s)
+            return self._shell.ask(node, self._server, data, self._timeout_s)
         except ClientError as error:
-            if f"No such command '{self._verb[1]}'" not in str(error):  # click, under release 0.3.0 or earlier
+            if f"No such command '{verb_of(self._server)[1]}'" not in str(error):  # click, up to release 0.3.0
                 raise
             text = f"{node} has an earlier release: "
             raise ClientError(error.code, text, f"upgrade it to {__version__}") from error

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The side of a node. A hidden verb of `ha` reads one request in JSON, and prints a Reply."""
+"""The side of a node. A server is made for one request in JSON, and answers with a Reply."""
 
 from __future__ import annotations
 

@@ -32,7 +32,7 @@ class Node(Server):
         shell, cluster = Shell(self._root, self._root.node_name()), LiveCluster(self._root)
         hosts = Hosts(shell, request.job.timeout_s)
         steps = Steps(request.job, cluster, hosts, print_event)
-        with cluster_lock(shell, COMMAND, continues=request.holder) as lock:
+        with contextlib.closing(shell), cluster_lock(shell, COMMAND, continues=request.holder) as lock:
             # The coordinator may have been killed just now, and another command may have begun.
             lock.check([name for name in cluster.nodes() if name != request.node or request.holder])
             record = steps.roll_node(request.node)

@@ -15,8 +15,9 @@ from ha.admin.adoption.tools import Tools
 from ha.admin.kit.lock import cluster_lock
 from ha.admin.kit.peers import Peers
 from ha.admin.kit.progress import unfinished
-from ha.admin.kit.shell import Shell, own_name
+from ha.admin.kit.shell import own_name
 from ha.cli.ha.conventions import DEFAULT_TIMEOUT, Command, Duration, examples, root_option
+from ha.cli.ha.node_shell import open_shell
 from ha.cli.render import json_answer, terminal
 from ha.cli.render.terminal import Styled
 from ha.client.errors import ClientError
@@ -62,7 +63,7 @@ def hand_back(check: bool, dry_run: bool, timeout: float, root: Root) -> None:
 def _move(root: Root, target: Manager, timeout_s: float, *, only_check: bool) -> None:
     require_running_cluster("changing the cluster manager")
     node.require_own_machine(root)
-    shell = Shell(root, own_name(root))
+    shell = open_shell(root, own_name(root))
     peers, tools = Peers(shell, "adoption", timeout_s), {each: Tools(root, each) for each in OTHER}
     with cluster_lock(shell, COMMAND[target], dry_run=only_check) as lock:
         with terminal.progress("checking all nodes"):

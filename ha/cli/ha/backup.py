@@ -18,6 +18,7 @@ from ha.admin.services import Services
 from ha.cli.ha.changing import ask_to_go_ahead, carry_out, show_plan
 from ha.cli.ha.command_line import UsageError
 from ha.cli.ha.conventions import DEFAULT_TIMEOUT, Duration, Mode, examples, root_option, warn_if_given
+from ha.cli.ha.node_shell import open_shell
 from ha.cli.render import json_answer, terminal
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
@@ -173,4 +174,4 @@ def destroy(everywhere: bool, yes: bool, dry_run: bool, timeout: float, root: Ro
 def _shell(root: Root) -> Shell:
     require_running_cluster("this command")
     require_root(root)
-    return Shell(root, Node(root).name())
+    return open_shell(root, Node(root).name())

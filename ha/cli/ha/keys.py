@@ -13,12 +13,12 @@ from ha.admin.kit.lock import OPTIONAL_TIMEOUT_S, cluster_lock
 from ha.admin.kit.peers import on_each
 from ha.admin.kit.progress import unfinished
 from ha.admin.kit.server import require_root
-from ha.admin.kit.shell import Shell
 from ha.admin.rotation.corosync_steps import CorosyncRotation
 from ha.admin.rotation.node import Node
 from ha.admin.rotation.steps import Rotation
 from ha.admin.setup.keys import GENERATED, HEADER, new_keys
 from ha.cli.ha.conventions import Verbs, examples, output_option, root_option, warn_if_given
+from ha.cli.ha.node_shell import open_shell
 from ha.cli.ha.remote_node import show_new_key
 from ha.cli.ha.server import add_verbs_of_0_3_0
 from ha.cli.render import json_answer, terminal
@@ -67,12 +67,12 @@ def rotate(method: Method | None, dry_run: bool, root: Root) -> None:
     """
     require_running_cluster("ha keys rotate")
     require_root(root)
-    shell, active = Shell(root, root.node_name()), lifecycle.active_nodes(root)
+    shell, active = open_shell(root, root.node_name()), lifecycle.active_nodes(root)
     with cluster_lock(shell, "ha keys rotate", dry_run=dry_run) as lock:
         lock.check(active)  # first, because a roll may be why a node is away
         # On corosync, a node that is away but answers may have booted with another key, which the rotation replaces.
         away = set(lifecycle.configured_nodes(root)) - set(active) if is_corosync(root) else set()
-        answering, _ = on_each(lambda node: shell.run(node, "ha", "--version", timeout_s=OPTIONAL_TIMEOUT_S), away)
+        answering, _ = on_each(lambda node: shell.reach(node, OPTIONAL_TIMEOUT_S), away)
         lock.require_free(nodes := Node(root).all_nodes(without=answering))
         rotation: Rotation | CorosyncRotation
         with terminal.progress("checking all nodes"):

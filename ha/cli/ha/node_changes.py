@@ -25,6 +25,7 @@ from ha.admin.setup import plan
 from ha.cib.language.node_names import node_key
 from ha.cli.ha.changing import ask_to_go_ahead, show_result
 from ha.cli.ha.conventions import DEFAULT_TIMEOUT, Duration, examples, root_option
+from ha.cli.ha.node_shell import open_shell
 from ha.cli.render import json_answer, terminal
 from ha.cli.render.problems import problem_lines
 from ha.cli.render.screen import standard_output
@@ -174,7 +175,7 @@ def shell_of(root: Root, own: str, command: str) -> Shell:
     require_root(root)
     if playground_folder(root) is not None:
         raise ClientError(Exit.UNIMPLEMENTED, "a playground has a fixed set of nodes", "see: ha playground up --help")
-    return Shell(root, own)
+    return open_shell(root, own)
 
 
 @contextlib.contextmanager

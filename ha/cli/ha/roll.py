@@ -9,7 +9,6 @@ import click
 
 from ha.admin.kit.lock import cluster_lock
 from ha.admin.kit.progress import unfinished
-from ha.admin.kit.shell import Shell
 from ha.admin.roll.cluster import LiveCluster
 from ha.admin.roll.handover import COMMAND, Handover
 from ha.admin.roll.hosts import Hosts
@@ -18,6 +17,7 @@ from ha.admin.roll.run import Roll, RollPlan
 from ha.admin.roll.steps import Event, Steps
 from ha.cli.ha.command_line import UsageError
 from ha.cli.ha.conventions import Duration, examples, root_option
+from ha.cli.ha.node_shell import open_shell
 from ha.cli.render import json_answer, terminal
 from ha.cli.render.terminal import Styled
 from ha.client.errors import ClientError
@@ -77,7 +77,7 @@ def roll(
         raise ClientError(Exit.UNIMPLEMENTED, "a roll needs the CRM", "with haresources, use hb_standby for each node")
     this_node_last = this_node_last or (reboot and not primary_last)
     job = Job(command, reboot, in_place, ready or "", timeout, assume_promotion, this_node_last)
-    cluster, shell = LiveCluster(root), Shell(root, root.node_name())
+    cluster, shell = LiveCluster(root), open_shell(root, root.node_name())
     hosts = Hosts(shell, timeout)
     cluster.online()  # on a machine without a cluster, this fails before the lock is created
     with cluster_lock(shell, COMMAND) as lock:

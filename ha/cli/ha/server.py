@@ -3,26 +3,29 @@
 
 from __future__ import annotations
 
-import importlib
 import sys
 from functools import partial
 
 import click
 
-from ha.admin import SERVERS, VERBS_OF_0_3_0
+from ha.admin import CONNECTION, SERVERS, VERBS_OF_0_3_0
+from ha.admin.kit.serving import new_server, serve_standard_streams
 from ha.cli.ha.conventions import examples, root_option
 from ha.cli.render import terminal
 from ha.root import Root
 
-_HELP = "Serve one request of another node's command, from standard input."
+_HELP = "Serve requests of another node's command, from standard input."
 
 
 def _serve(name: str, root: Root) -> None:
-    terminal.print_file(importlib.import_module(SERVERS[name]).Node(root).answer(sys.stdin.buffer.read()))
+    if name == CONNECTION:
+        serve_standard_streams(root)
+    else:
+        terminal.print_file(new_server(name, root).answer(sys.stdin.buffer.read()))
 
 
 serve = click.command("serve", hidden=True, help=_HELP, epilog=examples("ha cluster serve backup"))(
-    click.argument("name", type=click.Choice(list(SERVERS)))(root_option(_serve))
+    click.argument("name", type=click.Choice([*SERVERS, CONNECTION]))(root_option(_serve))
 )
 
 

@@ -49,6 +49,11 @@ def cannot_run(program: str, node: str, error: OSError) -> ClientError:
     return ClientError(Exit.UNAVAILABLE, f"cannot run {program} to reach {node}: {error.strerror}")
 
 
+def no_answer(node: str, command: Sequence[str], timeout_s: float) -> ClientError:
+    reason = f"no answer within {timeout_s:g} s"
+    return ClientError(Exit.UNAVAILABLE, f"cannot run '{' '.join(command)}' on {node}: {reason}")
+
+
 def output_of(
     login: Login, line: Sequence[str], node: str, command: Sequence[str], data: bytes, timeout_s: float
 ) -> bytes:
@@ -56,13 +61,17 @@ def output_of(
     try:
         done = subprocess.run(line, input=data, capture_output=True, check=False, timeout=timeout_s)
     except subprocess.TimeoutExpired as error:
-        reason = f"no answer within {timeout_s:g} s"
-        raise ClientError(Exit.UNAVAILABLE, f"cannot run '{' '.join(command)}' on {node}: {reason}") from error
+        raise no_answer(node, command, timeout_s) from error
     except OSError as error:
         raise cannot_run(line[0], node, error) from error
+    return checked_output(login, done, node, command)
+
+
+def checked_output(login: Login, done: subprocess.CompletedProcess[bytes], node: str, command: Sequence[str]) -> bytes:
+    """Return the output of a command on the node. Raises ClientError (69) if it has failed."""
     if done.returncode:
         output = (done.stderr + done.stdout).decode("utf-8", "replace").strip()
-        reason = output or f"{line[0]} exited with code {done.returncode}"
+        reason = output or f"{done.args[0]} exited with code {done.returncode}"
         remedy = login.remedy(node, done.returncode, output)
         raise ClientError(Exit.UNAVAILABLE, f"cannot run '{' '.join(command)}' on {node}: {reason}", remedy)
     return done.stdout

@@ -325,7 +325,7 @@ def test_the_successor_yields_only_to_another_command_than_its_coordinator(shell
             assert failure(None) == Exit.TRY_AGAIN
 
 
-@pytest.mark.parametrize("answer", ["exit 0", "echo junk", "exit 255", "PATH={tools} exec sh"])
+@pytest.mark.parametrize("answer", ["exit 0", "echo junk", "exit 1", "PATH={tools} exec sh"])
 def test_a_node_whose_lock_cannot_be_read_is_not_free(shells, short_path, monkeypatch, answer):
     assert not refusal(shells["n1"])
     (tools := short_path / "tools").mkdir()

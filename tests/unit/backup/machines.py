@@ -40,11 +40,13 @@ class FakeShell:
         self.unreachable: set[str] = set()
         self._lock = threading.Lock()
 
-    def run(self, node, *command, data=b"", timeout_s=0):
+    def reach(self, node):
         with self._lock:
             self._transmit(node)
-            if not data:
-                return b""
+
+    def ask(self, node, server, data, timeout_s):
+        with self._lock:
+            self._transmit(node)
             reply = self.servers[node].answer(data)
             self._transmit(node)
             return reply.encode()

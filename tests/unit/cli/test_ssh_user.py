@@ -93,10 +93,11 @@ def test_the_command_has_roots_directory_and_path(root):
     assert folder == "/" and {"/usr/sbin", "/usr/local/sbin", f"{sys.prefix}/commands"} <= set(path.split(":"))
 
 
-def test_a_command_keeps_its_login_when_the_file_is_removed(root):
+def test_a_command_keeps_its_login_when_the_file_is_removed(root, program):
+    program("sudo", "echo through sudo")
     shell = Shell(root, "n1")
     root.path("/etc/default/heartbeat").unlink()
-    assert shell.run("n2", "true") == b"Welcome, admin@n2\n"
+    assert shell.run("n2", "true") == b"Welcome, admin@n2\nthrough sudo\n"
 
 
 @pytest.mark.parametrize("user", ["-l", "jo doe", "admin # why", "$USER", "jo\ndoe"])

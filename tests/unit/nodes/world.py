@@ -71,9 +71,9 @@ class Machine(Services):
         self.boots, self.is_tested, self.changes, self.refuses_reload = 0, False, 0, False
         self.write("/etc/ha.d/nodeinfo", f"{name}\n")
         self.servers = {
-            "serve": node.Node(self.root, self),
-            "serve-backup": backup.Node(self.root, self),
-            "serve-rotation": RotationNode(self),
+            "nodes": node.Node(self.root, self),
+            "backup": backup.Node(self.root, self),
+            "rotation": RotationNode(self),
         }
         self.boot()
 
@@ -242,20 +242,25 @@ class World:
             self.check()
             self.interrupt()
 
-    def run(self, name, *command, data=b"", timeout_s=0):
+    def reach(self, name):
+        found = [each for each in self.machines.values() if self.hosts.get(name) in each.addresses]
+        machine = next(iter(found), None) if name in self.hosts else self.machines.get(name)
+        if machine is None or not machine.is_on:
+            raise ClientError(Exit.UNAVAILABLE, f"no route to {name}")
+        return machine
+
+    def run(self, name, command, timeout_s):
+        assert command == "true"
+        self.reach(name)
+
+    def ask(self, name, server, data, timeout_s):
         with self._lock:
-            if data:  # without, the command only tries the login
-                self.step()
-            found = [each for each in self.machines.values() if self.hosts.get(name) in each.addresses]
-            machine = next(iter(found), None) if name in self.hosts else self.machines.get(name)
-            if machine is None or not machine.is_on:
-                raise ClientError(Exit.UNAVAILABLE, f"no route to {name}")
-            self.current = machine
+            self.step()
+            self.current = self.reach(name)
             try:
-                reply = machine.servers[command[2]].answer(data) if data else ""
+                return self.current.servers[server].answer(data).encode()
             finally:
                 self.current = None
-            return reply.encode()
 
     # The cluster -----------------------------------------------------------------------------------------------------
 

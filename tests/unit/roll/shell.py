@@ -56,6 +56,9 @@ class FakeShell:
     def calls(self, node):
         return self.roots[node].path("/calls").read_text().replace("systemctl reboot", "reboot").splitlines()
 
+    def reach(self, node):
+        self.run(node, "ha", "--version")
+
     def run(self, node, *command, data=b"", timeout_s=0):
         code, output = self._execute(node, command, data)
         if code:

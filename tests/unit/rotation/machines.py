@@ -49,14 +49,16 @@ class Cluster:
     def __init__(self, folder, names):
         self.names, self.own, self.power, self.servers = names, names[0], Power(), {}
         self.roots = {name: Root(str(folder / name)) for name in names}
-        self._lock = threading.Lock()
+        self._lock = threading.RLock()
 
-    def run(self, node, *command, data=b"", timeout_s=0):
+    def reach(self, node):
         with self._lock:
             self.power.require(self.own)
             self.power.step(node, "start")
-            if not data:
-                return b""
+
+    def ask(self, node, server, data, timeout_s):
+        with self._lock:
+            self.reach(node)
             reply = self.servers[node].answer(data)
             self.power.step(node, "answer")
             self.power.require(self.own)

@@ -3,11 +3,13 @@
 
 import json
 import time
+from functools import partial
 from itertools import count
 
 import pytest
 
 from ha.admin.kit.peers import Peers
+from ha.admin.kit.progress import wait_while
 from ha.admin.rotation import guard, offer, requests
 from ha.admin.rotation.corosync import Corosync, Status
 from ha.admin.rotation.corosync_steps import CorosyncRotation
@@ -117,6 +119,8 @@ def test_a_node_that_has_refused_the_reload_is_named(cluster, monkeypatch):
         refusing.loaded, refusing.sent, refusing.in_flight = former
 
     monkeypatch.setattr(cluster.corosyncs["n1"], "reload", reload_without_n3)
+    monkeypatch.setattr(offer, "wait_while", partial(wait_while, clock=HastyClock()))
+    monkeypatch.setattr(offer, "POLL_S", 0.1)
     with pytest.raises(ClientError, match="on n3: corosync has not loaded the new key"):
         cluster.rotate()
 
@@ -174,7 +178,7 @@ def test_nothing_changes_while_a_node_is_in_doubt(cluster, fault, cause):
 
 def test_the_requests_of_release_0_3_0_are_served(cluster):
     def ask(name, **request):
-        return json.loads(cluster.run(name, data=json.dumps(request).encode()))
+        return json.loads(cluster.servers[name].answer(json.dumps(request).encode()))
 
     assert isinstance(ask("n2", type="CheckCorosync")["answer"], str)
     for kind in ("StoreCorosyncKey", "VerifyCorosyncKey"):
