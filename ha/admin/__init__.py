@@ -6,6 +6,7 @@
     adoption, backup, roll, rotation    the commands that coordinate several nodes; none imports another
     node_copy                           the one list of what a node needs; reads it here, installs it elsewhere
     services                            starts, stops and enables the cluster software
+    starting                            starts nodes, and waits until they are online
     stopping_all                        stops all resources, and then the other nodes
     swap_attributes                     carries transient attributes between Pacemaker and Heartbeat
     command_names                       gives the names of Pacemaker's tools to Heartbeat, and back

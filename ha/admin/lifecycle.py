@@ -1,35 +1,24 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Starts the cluster software on this node or on all, and stops it here. All functions raise ClientError."""
+"""Starts, reloads and stops the cluster software on a node. All functions raise ClientError."""
 
 from __future__ import annotations
 
 import subprocess
 import sys
-import time
-from collections.abc import Iterable
 from typing import Protocol
 
-from ha.admin.kit import cib_text, systemd
-from ha.admin.kit.peers import on_all
+from ha.admin.kit import systemd
 from ha.admin.kit.programs import execute
-from ha.admin.kit.progress import wait_while
-from ha.cib.language.node_names import node_key
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.process.remote_shell import run_on
-from ha.client.source.cib import read_cib
 from ha.client.source.cluster_layer import current_view, node_settings
-from ha.client.source.idle import Stalled, await_idle
 from ha.client.source.workers import ask
 from ha.heartbeat.msg import GetNodes, Nodes
-from ha.ipc.client import NotConnected, listens
-from ha.pe.view import is_there
+from ha.ipc.client import listens
 from ha.rmd.io import pidfile
-from ha.rmd.io.mode import haresources_mode
+from ha.rmd.io.reloading import NodeReload, ReloadFailed
 from ha.root import Root
-
-PROOF_WAIT_S = 5
-"""How long a node that ran last is given to gain quorum, as it does without fencing or if its peer is off."""
 
 
 class Machines(Protocol):
@@ -48,10 +37,8 @@ class Hosts:
     def start(self, node: str) -> None:
         if node != self._root.node_name():
             run_on(self._root, node, "ha", "cluster", "start", "--no-wait")
-        elif not is_running(self._root):
-            # The unit stops the node cleanly when the machine shuts down.
-            has_unit = systemd.has_units(self._root) and not execute("systemctl", "cat", systemd.HEARTBEAT).returncode
-            _run("start", ["systemctl", "start", systemd.HEARTBEAT] if has_unit else _rmd(self._root))
+        else:
+            start_local(self._root)
 
     def stop(self, node: str) -> None:
         run_on(self._root, node, "rmd", "--stop")
@@ -59,21 +46,31 @@ class Hosts:
 
 def is_running(root: Root) -> bool:
     """Return True if the cluster software runs on this node."""
+    return bool(_pid_of_rmd(root))
+
+
+def _pid_of_rmd(root: Root) -> int | None:
     path = root.run_dir / "rmd.pid"
     try:
-        return bool(pidfile.holder(path))
+        return pidfile.holder(path)
     except OSError as error:
         raise ClientError(Exit.ERROR, f"cannot find the state of this node: {path}: {error.strerror}") from error
 
 
 def check(root: Root) -> None:
     """Raise ClientError with the reason if this node could not start with its files."""
-    _run("start", _rmd(root, "--check"))
+    _run_for_start(_rmd(root, "--check"))
 
 
 def reload(root: Root) -> None:
-    """Restart this node's workers with its present files, and return when it is back in the cluster."""
-    _run("reload", _rmd(root, "--reload"))
+    """Restart this node's workers with its present files, and return when it is back in the cluster.
+
+    rmd checks the files first. `rmd --reload` would load the code of all workers to make that check a second time.
+    """
+    if not (pid := _pid_of_rmd(root)):
+        raise ClientError(Exit.ERROR, "cannot reload this node: rmd is not running")
+    with ClientError.wrapping(ReloadFailed, Exit.ERROR):
+        NodeReload(root, pid).run()
 
 
 def configured_nodes(root: Root) -> list[str]:
@@ -83,58 +80,12 @@ def configured_nodes(root: Root) -> list[str]:
     return list(dict.fromkeys([*node_settings(root).nodes, root.node_name()]))
 
 
-def start(
-    root: Root, machines: Machines, *, everywhere: bool = False, wait: bool = True, timeout_s: float = 300
-) -> tuple[list[str], bool]:
-    """Start this node, or all nodes at the same time, so that none is fenced for being late.
-
-    Returns the nodes, and whether the cluster has quorum (False without `wait`).
-    """
-    names = configured_nodes(root) if everywhere else [root.node_name()]
-    on_all(machines.start, names)
-    if not wait:
-        return names, False
-    if everywhere:  # the cluster's list has the nodes that were added after ha.cf was written
-        await_online(root, (), timeout_s)
-        listed = configured_nodes(root)
-        on_all(machines.start, set(listed) - set(names))
-        names = listed
-    return names, await_online(root, names, timeout_s)
-
-
-def await_online(root: Root, names: Iterable[str], timeout_s: float) -> bool:
-    """Wait until the nodes are online and the cluster is idle, and return whether it has quorum.
-
-    Without quorum nothing can be started, so this returns as soon as the nodes are members. Without `names` it
-    waits only for a membership.
-    """
-    deadline, wanted, has_quorum = time.monotonic() + timeout_s, set(names), False
-
-    def obstacle() -> str:
-        nonlocal has_quorum
-        try:
-            if wanted == {root.node_name()}:
-                wait_while(lambda: (view := current_view(root)) and view.needs_proof, PROOF_WAIT_S)
-            view = current_view(root)
-            missing = wanted if view is None else (wanted & view.votes.keys()) - set(view.names())
-            if view is not None and not missing:
-                has_quorum = view.quorate
-                if not wanted or not view.quorate or haresources_mode(root):
-                    return ""
-                cluster = cib_text.view(read_cib(root, "ha"))
-                online = {node_key(each.name) for each in cluster.nodes if is_there(each)}
-                missing = (wanted & view.votes.keys()) - online
-                if not missing and await_idle(root, deadline, unless_stalled=True):
-                    return ""
-        except Stalled:
-            raise
-        except (ClientError, NotConnected) as error:  # the workers are still starting
-            return str(error)
-        return f"{', '.join(sorted(missing))} did not join" if missing else "the cluster is still busy"
-
-    if state := wait_while(obstacle, timeout_s):
-        raise ClientError(Exit.TIMEOUT, f"after {timeout_s:g} s: {state}", "see ha status and ha log show")
-    return has_quorum
+def start_local(root: Root, timeout_s: float | None = None) -> None:
+    """Start this node unless it runs, and do not wait until it has joined."""
+    if not is_running(root):
+        # The unit stops the node cleanly when the machine shuts down.
+        has_unit = systemd.has_units(root) and not execute("systemctl", "cat", systemd.HEARTBEAT).returncode
+        _run_for_start(["systemctl", "start", systemd.HEARTBEAT] if has_unit else _rmd(root), timeout_s)
 
 
 def stop_local(root: Root, *, wait: bool = True, timeout_s: float | None = None) -> str:
@@ -168,7 +119,10 @@ def _rmd(root: Root, *options: str) -> list[str]:
     return [sys.executable, "-m", "ha.rmd", *(["--root", root.prefix] if root.prefix else []), *options]
 
 
-def _run(purpose: str, command: list[str]) -> None:
-    done = execute(*command)
+def _run_for_start(command: list[str], timeout_s: float | None = None) -> None:
+    try:
+        done = execute(*command, timeout_s=timeout_s)
+    except subprocess.TimeoutExpired as error:
+        raise ClientError(Exit.TIMEOUT, f"the node is still starting after {timeout_s:g} s", "see ha status") from error
     if done.returncode != 0:
-        raise ClientError(Exit.ERROR, f"cannot {purpose} this node: {done.stderr.strip()}")
+        raise ClientError(Exit.ERROR, f"cannot start this node: {done.stderr.strip()}")

@@ -11,7 +11,7 @@ from ha.admin.command_names import PACKAGE
 from ha.admin.kit import systemd
 from ha.admin.kit.programs import run
 from ha.admin.kit.progress import wait_while
-from ha.admin.kit.shell import Shell
+from ha.admin.kit.shell import Shell, playground_folder
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.source.cluster_layer import current_view, node_settings
@@ -92,10 +92,11 @@ class Services:
         if layer == "corosync":  # Debian has started it with its example file
             has_device = node_settings(self._root).quorum_device_wait_ms is not None
             self._systemctl("restart", "corosync", *["corosync-qdevice"] * has_device)
-        self._cluster_verb("start", "--no-wait", timeout_s=timeout_s)
-
-    def await_online(self, names: Iterable[str], timeout_s: float) -> None:
-        lifecycle.await_online(self._root, names, timeout_s)
+        if playground_folder(self._root) is not None:
+            self._cluster_verb("start", "--no-wait", timeout_s=timeout_s)
+            return
+        with ClientError.wrapping(ClientError, Exit.UNAVAILABLE):
+            lifecycle.start_local(self._root, timeout_s)
 
     def stop(self, timeout_s: float, *, everywhere: bool) -> None:
         if everywhere:

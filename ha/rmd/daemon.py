@@ -25,7 +25,6 @@ from ha.lib.directives import ConfigError
 from ha.lib.environment.settings import pass_to_workers
 from ha.lib.sbd.settings import refuse_shared_watchdog
 from ha.rmd.core.handover import Handover
-from ha.rmd.core.readiness import START_TIMEOUT_MS
 from ha.rmd.io import corosync_unit, handover, image, pidfile
 from ha.rmd.io.announcement import announce
 from ha.rmd.io.config_check import refused, verify
@@ -41,6 +40,7 @@ from ha.rmd.io.pidfile import AlreadyRunning, PidFile
 from ha.rmd.io.stopping import STOP_ASKED, TAKEOVER_WAIT_MS, reset_warning, running_rmd, stop_and_wait
 from ha.rmd.io.systemd import Systemd
 from ha.rmd.model import Settings
+from ha.rmd.model.timeouts import START_TIMEOUT_MS
 from ha.rmd.msg import PAIR_VARIABLE
 from ha.root import NAME_IN_USE, Root, RootError
 

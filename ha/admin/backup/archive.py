@@ -16,7 +16,7 @@ import msgspec
 from msgspec import Meta, Struct
 
 from ha import __version__
-from ha.admin.node_copy import NodeCopy
+from ha.admin.node_copy.model import NodeCopy
 from ha.admin.setup.placing import NewFile, PlacingError, place
 from ha.ccm.msg import NodeList
 from ha.client.errors import ClientError

@@ -16,14 +16,17 @@ from lxml import etree
 from msgspec.structs import replace
 
 from ha import node_config
-from ha.admin import node_copy
+from ha.admin import starting
 from ha.admin.backup import addresses, occupancy, probing, removing, requests, stored_state
 from ha.admin.backup.archive import Shared
 from ha.admin.backup.requests import Content, Description, Destruction, Inspection, NodeBackup, Request
 from ha.admin.kit.cib_text import view
 from ha.admin.kit.server import Server, load_record, store_record
 from ha.admin.kit.shell import own_name
-from ha.admin.node_copy import HA_CF, NODEINFO, Entry, NodeCopy, PathError
+from ha.admin.node_copy import installing
+from ha.admin.node_copy.model import Entry, NodeCopy, PathError
+from ha.admin.node_copy.places import HA_CF, NODEINFO
+from ha.admin.node_copy.reading import read_copy
 from ha.admin.services import Services
 from ha.admin.setup.own import with_own_interfaces
 from ha.admin.setup.plan import PlanError
@@ -71,6 +74,9 @@ class Node(Server):
                 others = listed.votes if listed else node_config.load(self._root).nodes
         return sorted({self.name(), *others})
 
+    def await_online(self, names: Iterable[str], timeout_s: float) -> None:
+        starting.await_online(self._root, names, timeout_s)
+
     def _serve(self, request: Request) -> object:
         match request:
             case requests.Describe():
@@ -86,7 +92,7 @@ class Node(Server):
                 if not self._services.is_running():
                     self._services.start(cluster_layer(self._root), timeout_s)
             case requests.AwaitOnline(nodes, timeout_s):
-                self._services.await_online(nodes, timeout_s)
+                self.await_online(nodes, timeout_s)
             case requests.Probe():
                 return self._probe()
             case requests.Stop(timeout_s, everywhere):
@@ -115,7 +121,7 @@ class Node(Server):
             view_number=membership.promised,
         )  # fmt: skip
         endpoints = addresses.own_endpoints(root, settings) if settings else ()
-        copy = replace(node_copy.read_copy(root), endpoints=endpoints)
+        copy = replace(read_copy(root), endpoints=endpoints)
         return Content(cluster, copy, self._services.is_running(), self._services.has_quorum(), mistake)
 
     # Restore ---------------------------------------------------------------------------------------------------------
@@ -135,7 +141,7 @@ class Node(Server):
         missing = (each.address for each in copy.endpoints if each.is_required and not is_own_address(each.address))
         obstacles = [
             *(f"this machine lacks the node's address {address}: set it up first" for address in missing),
-            *node_copy.obstacles(root, self._adapted(backup), backup.cluster.layer),
+            *installing.obstacles(root, self._adapted(backup), backup.cluster.layer),
             *self._services.start_obstacles(backup.cluster.layer),
         ]
         signs = map(addresses.sign_of_original, copy.endpoints if seeks_original else ())
@@ -166,7 +172,7 @@ class Node(Server):
         if cluster.cib is not None:
             stored_state.store_membership(root, cluster.node_list, cluster.view_number)
             stored_state.store_cib(root, cluster.cib)
-        notes = node_copy.install(root, self._adapted(backup))
+        notes = installing.install(root, self._adapted(backup))
         if cluster.cib is not None:  # without maintenance mode, a reboot would start the resources
             self._services.enable(backup.copy.enabled_units)
         return notes

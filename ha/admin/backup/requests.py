@@ -10,7 +10,7 @@ from msgspec import Struct, field
 from ha.admin.backup.archive import Shared
 from ha.admin.kit.peers import Peers
 from ha.admin.kit.shell import Shell
-from ha.admin.node_copy import NodeCopy
+from ha.admin.node_copy.model import NodeCopy
 from ha.client.process.remote_shell import TIMEOUT_S
 from ha.rmd.io.mode import ClusterLayer
 

@@ -18,7 +18,9 @@ from ha.admin.kit.cib_text import absent_nodes
 from ha.admin.kit.peers import refuse, require_reachable
 from ha.admin.kit.progress import Report
 from ha.admin.kit.shell import Shell
-from ha.admin.node_copy import HA_CF, NodeCopy, for_another_node
+from ha.admin.node_copy.lending import for_another_node
+from ha.admin.node_copy.model import NodeCopy
+from ha.admin.node_copy.places import HA_CF
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.proposals import Proposal, Proposer, proposes

@@ -22,6 +22,7 @@ from ha.admin.kit.server import Server
 from ha.admin.kit.wire import CHUNK_BYTES, Answer, Call, Ended, Output, Ping, Ready, Run, Serve, Wire, encode
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.rmd.io import image
 from ha.root import Root
 
 IDLE_S = 900
@@ -49,12 +50,11 @@ def serve_standard_streams(root: Root) -> None:
 
 def serve_calls(root: Root, wire: Wire[Call]) -> None:
     """Serve calls until none has come for IDLE_S, or the installed code has changed. Raises EOFError, ClientError."""
-    loaded_code = _installed_code()
     _send(wire, Ready())
     while (call := _next_call(wire)) is not None:
         match call:
             case Ping():
-                if _installed_code() != loaded_code:
+                if not image.is_current():
                     return
                 _send(wire, Ready())
             case Serve(name, request):
@@ -62,15 +62,6 @@ def serve_calls(root: Root, wire: Wire[Call]) -> None:
                 _send(wire, Output(reply.encode()), Ended(0))
             case Run():
                 _send(wire, Ended(_run(call, wire)))
-
-
-def _installed_code() -> tuple[int, int] | None:
-    """Return a value that changes with each installation, because that replaces this file, or None without the file."""
-    try:
-        status = os.stat(__file__)
-    except FileNotFoundError:
-        return None
-    return status.st_ino, status.st_ctime_ns
 
 
 def _next_call(wire: Wire[Call]) -> Call | None:

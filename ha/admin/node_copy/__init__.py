@@ -12,22 +12,3 @@
 
 Paths in a copy are those of a machine, without the root directory. A copy holds no links, but what they lead to.
 """
-
-from ha.admin.node_copy.installing import install, obstacles
-from ha.admin.node_copy.lending import for_another_node
-from ha.admin.node_copy.model import Entry, NodeCopy, PathError
-from ha.admin.node_copy.places import COROSYNC_CONF, HA_CF, NODEINFO
-from ha.admin.node_copy.reading import read_copy
-
-__all__ = [
-    "COROSYNC_CONF",
-    "HA_CF",
-    "NODEINFO",
-    "Entry",
-    "NodeCopy",
-    "PathError",
-    "for_another_node",
-    "install",
-    "obstacles",
-    "read_copy",
-]

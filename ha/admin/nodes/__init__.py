@@ -10,6 +10,7 @@ same command finishes an interrupted one. The command's node coordinates:
     spreading                               changes the nodes and addresses in the other nodes' settings
     situation                               what a command has found; its refusals and warnings are pure functions
     cluster                                 reads and changes the running cluster
+    facts                                   the state of the cluster, as `cluster` reads it
     unfinished                              the commands that have begun on this node, and have not finished
     requests                                what the coordinator sends to a machine, and the answers
 

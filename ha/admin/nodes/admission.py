@@ -10,7 +10,7 @@ from __future__ import annotations
 from ha.admin.kit.peers import Peers, refuse
 from ha.admin.kit.progress import Report, wait_while
 from ha.admin.kit.shell import REACH_TIMEOUT_S, Shell
-from ha.admin.node_copy import NodeCopy
+from ha.admin.node_copy.model import NodeCopy
 from ha.admin.nodes import requests
 from ha.admin.nodes.cluster import LiveCluster
 from ha.admin.nodes.requests import Addresses, Machine, peers_of

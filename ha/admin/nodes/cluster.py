@@ -7,11 +7,11 @@ import time
 from collections.abc import Collection, Iterable, Iterator
 
 from lxml import etree
-from msgspec import Struct
 
-from ha.admin import lifecycle
+from ha.admin import starting
 from ha.admin.backup import stored_state
 from ha.admin.kit.progress import wait_while
+from ha.admin.nodes.facts import Facts
 from ha.admin.roll.cluster import LiveCluster as RollCluster
 from ha.admin.rotation.steps import why_no_rotation
 from ha.ccm.msg import ERA
@@ -36,29 +36,6 @@ SETTLE_S = 30
 """How long a node that has joined may take to get its links and the arbiter's vote."""
 _OF_THE_CLUSTER_LAYER = ("link-down", "no-device-vote", "tie-breaker", "votes-differ", "arbiter-differs")
 _NEEDS_NO_QUORUM = "configuration//meta_attributes/nvpair[@name='requires'][@value='nothing']"
-
-
-class Facts(Struct, frozen=True, kw_only=True):
-    """The state of the cluster. Node names are in lower case."""
-
-    votes: dict[str, int]
-    online: frozenset[str]
-    down: frozenset[str]
-    """The nodes that are known to run nothing: they are fenced, have shut down, or have never joined."""
-    in_cib: frozenset[str]
-    """The cluster nodes and remote nodes that the CIB has."""
-    deleted: frozenset[str] = frozenset()
-    """The names that the built-in layer has deleted from its list."""
-    has_quorum: bool
-    has_fencing: bool
-    device_obstacles: tuple[str, ...] = ()
-    """A sentence for each online node for which the quorum device does not vote."""
-    has_quorum_device: bool = False
-    was_forced: bool = False
-    """Quorum has been forced at some time, or the cluster was restored."""
-    runs_without_quorum: str = ""
-    """The setting by which a node runs resources without quorum."""
-    why_no_rotation: str = ""
 
 
 class LiveCluster:
@@ -150,8 +127,7 @@ class LiveCluster:
             raise ClientError(Exit.TIMEOUT, "the nodes have not agreed on the new node list", "see ha status")
 
     def await_online(self, names: Collection[str]) -> None:
-        if not lifecycle.await_online(self._root, names, self._timeout_s):
-            raise ClientError(Exit.QUORUM, "the cluster has no quorum", "see ha status")
+        starting.await_quorum(self._root, names, self._timeout_s)
 
     def findings(self, node: str) -> list[str]:
         """Return what keeps an online node from being ready, by the drill, the fence devices and the cluster layer."""

@@ -6,18 +6,18 @@ Every node gets the first CIB, because any majority may be the first to form the
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from lxml import etree
 
-from ha.admin import node_copy
 from ha.admin.backup import stored_state
 from ha.admin.kit.peers import on_all, refuse
 from ha.admin.kit.progress import Report
 from ha.admin.kit.shell import Shell
-from ha.admin.node_copy import NodeCopy
+from ha.admin.node_copy.lending import for_another_node
+from ha.admin.node_copy.model import NodeCopy
+from ha.admin.node_copy.reading import read_copy
 from ha.admin.nodes import requests
-from ha.admin.nodes.cluster import LiveCluster
 from ha.admin.nodes.requests import Identity, peers_of
 from ha.admin.nodes.situation import find_machine, occupied
 from ha.admin.services import Unit
@@ -53,11 +53,11 @@ class Creation:
         reasons = [f"on {node}: {text}" for node, texts in answers.items() for text in texts]
         refuse(Exit.UNSATISFIED, reasons, "Then run the command again")
 
-    def run(self, cluster: LiveCluster, report: Report) -> None:
+    def run(self, await_quorum: Callable[[Sequence[str]], None], report: Report) -> None:
         """Finish the cluster whose first node this machine has become."""
         root, peers = self._shell.root, self._peers
         with ClientError.wrapping(OSError, Exit.IO_ERROR):
-            copy = node_copy.for_another_node(node_copy.read_copy(root))
+            copy = for_another_node(read_copy(root))
             cib = etree.tostring(stored_state.current_cib(root), encoding="unicode")
         installs = {
             node: requests.Install(Identity(self._name, node), self._layer, copy, self._addresses[node], cib)
@@ -67,5 +67,5 @@ class Creation:
             for text in (*notes, "the settings and keys are installed"):
                 report(f"{node}: {text}")
         peers.send(requests.Start(self._timeout_s, self._units), self._nodes)
-        cluster.await_online(self._nodes)
+        await_quorum(self._nodes)
         peers.send(requests.Release(is_ready=True), self._addresses)

@@ -7,13 +7,13 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from ha.admin import node_copy
-from ha.admin.backup import probing, stored_state
+from ha.admin.backup import stored_state
 from ha.admin.backup.occupancy import NEWCOMER_RECORD, occupying_files
-from ha.admin.kit.cib_text import view
 from ha.admin.kit.server import Server, load_record, store_record
 from ha.admin.kit.shell import own_name
-from ha.admin.node_copy import HA_CF, NODEINFO, Entry, NodeCopy
+from ha.admin.node_copy import installing
+from ha.admin.node_copy.model import Entry, NodeCopy
+from ha.admin.node_copy.places import HA_CF, NODEINFO
 from ha.admin.nodes import corosync_conf, ha_cf, requests
 from ha.admin.nodes.reading import HaCfFile, settings_of
 from ha.admin.nodes.requests import Addresses, Identity, Machine, Request
@@ -58,11 +58,11 @@ class Node(Server):
             case requests.Inspect(layer, copy):
                 occupied = occupying_files(root, layer) if self._newcomer() is None else ()
                 files = [f"{path} belongs to another cluster: move it away" for path in occupied]
-                return [*files, *self._services.start_obstacles(layer), *node_copy.obstacles(root, copy, layer)]
+                return [*files, *self._services.start_obstacles(layer), *installing.obstacles(root, copy, layer)]
             case requests.Install():
                 return self._install(request)
             case requests.Probe(cib):
-                return list(probing.not_stopped(root, view(cib.encode()), own_name(root), is_running=False))
+                return _not_stopped(root, cib)
             case requests.EditHaCf():
                 self._edit_ha_cf(request)
             case requests.EditCorosync(node, node_id, addresses):
@@ -109,7 +109,7 @@ class Node(Server):
             whole_file.replace(standby_marker(root), b"")
         elif not (root.cib_dir / "journal").exists():
             stored_state.store_cib(root, request.first_cib)
-        notes = node_copy.install(root, copy)
+        notes = installing.install(root, copy)
         self._services.check(request.layer)
         return notes
 
@@ -157,6 +157,14 @@ def edited_corosync_conf(root: Root, node: str, node_id: int, addresses: Address
         text = f"corosync.conf does not suit {len(after.settings().nodes)} nodes: {problems[0]}. "
         raise ClientError(Exit.CONFIGURATION, text, "Change that option on all nodes first")
     return data
+
+
+def _not_stopped(root: Root, cib: str) -> list[str]:
+    # Imported here because they load the scheduler, which only the new machine needs.
+    from ha.admin.backup import probing
+    from ha.admin.kit.cib_text import view
+
+    return list(probing.not_stopped(root, view(cib.encode()), own_name(root), is_running=False))
 
 
 def _for_this_machine(text: str, addresses: Addresses) -> str:

@@ -12,7 +12,7 @@ from msgspec import Struct
 from ha.admin.kit.lock import OPTIONAL_TIMEOUT_S
 from ha.admin.kit.peers import refuse
 from ha.admin.kit.shell import Shell
-from ha.admin.nodes.cluster import Facts
+from ha.admin.nodes.facts import Facts
 from ha.admin.nodes.requests import Addresses, Identity, Machine, Settings, Survey, peers_of
 from ha.admin.setup import plan
 from ha.admin.setup.plan import Address

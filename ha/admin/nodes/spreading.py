@@ -15,9 +15,11 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from ha.admin import node_copy
 from ha.admin.kit.peers import Peers
-from ha.admin.node_copy import COROSYNC_CONF, HA_CF, NodeCopy
+from ha.admin.node_copy.lending import for_another_node
+from ha.admin.node_copy.model import NodeCopy
+from ha.admin.node_copy.places import COROSYNC_CONF, HA_CF
+from ha.admin.node_copy.reading import read_copy
 from ha.admin.nodes.node import edited_corosync_conf, edited_ha_cf
 from ha.admin.nodes.reading import HaCfFile
 from ha.admin.nodes.requests import Addresses, EditCorosync, EditHaCf, Reload, Settings
@@ -45,7 +47,7 @@ class Spreading:
         """Return this node's copy for the node, with the settings that all nodes have after the change."""
         situation = self._situation
         with ClientError.wrapping(OSError, Exit.IO_ERROR):
-            copy = node_copy.for_another_node(node_copy.read_copy(self._root))
+            copy = for_another_node(read_copy(self._root))
         if situation.is_corosync and not changes_files:
             return copy
         if situation.is_corosync:

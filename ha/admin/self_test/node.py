@@ -9,13 +9,14 @@ import time
 from pathlib import Path
 
 from ha import __version__
-from ha.admin import node_copy
 from ha.admin.backup import destroying
 from ha.admin.backup.occupancy import cluster_files, occupying_files
 from ha.admin.kit import systemd
 from ha.admin.kit.server import Server, load_record, lock_folder, store_record
-from ha.admin.node_copy import NodeCopy
+from ha.admin.node_copy import installing
 from ha.admin.node_copy.installing import has_content
+from ha.admin.node_copy.model import NodeCopy
+from ha.admin.node_copy.reading import read_copy
 from ha.admin.self_test import ports, reading, requests
 from ha.admin.self_test.requests import LOCK, UNIT, Description, Observation, Request, System
 from ha.client.errors import ClientError
@@ -83,7 +84,7 @@ class Node(Server):
     def _prepare(self) -> None:
         if not self._saved.exists():
             self._saved.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-            store_record(self._saved, node_copy.read_copy(self._root, "corosync"))
+            store_record(self._saved, read_copy(self._root, "corosync"))
         whole_file.replace(Path(UNIT_FILE), UNIT_TEXT.encode(), mode=0o644)
         systemd.systemctl("daemon-reload")
 
@@ -109,7 +110,7 @@ class Node(Server):
             for entry in saved.entries:  # `ha cluster init` has kept a copy of each file that it has replaced
                 if entry.data is not None and has_content(copy := Path(f"{entry.path}.old"), entry.data):
                     copy.unlink()
-            node_copy.install(self._root, saved)
+            installing.install(self._root, saved)
             self._saved.unlink()
 
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import msgspec
 
-from ha.admin import lifecycle
+from ha.admin import starting
 from ha.admin.kit.progress import wait_while
 from ha.admin.nodes.cluster import LiveCluster
 from ha.admin.self_test import verdicts
@@ -183,7 +183,7 @@ class SelfTest:
         return verdicts.service(self._observe(), own, f"{other} has rebooted, and has joined by itself")
 
     def _await_both(self) -> None:
-        lifecycle.await_online(self._root, self._pair.names, self._pair.timeout_s)
+        starting.await_online(self._root, self._pair.names, self._pair.timeout_s)
 
     def _status(self) -> Outcome:
         wait_while(lambda: not read_status(self._root).passes_check, SETTLE_S, POLL_S)

@@ -14,7 +14,7 @@ VERBS = {
     "replace-node": ("ha.cli.ha.node_changes", "replace_node"),
     "remove-node": ("ha.cli.ha.node_changes", "remove_node"),
     "start": ("ha.cli.ha.lifecycle", "start"),
-    "stop": ("ha.cli.ha.lifecycle", "stop"),
+    "stop": ("ha.cli.ha.cluster_stop", "stop"),
     "roll": ("ha.cli.ha.roll", "roll"),
     "backup": ("ha.cli.ha.backup", "backup"),
     "restore": ("ha.cli.ha.backup", "restore"),

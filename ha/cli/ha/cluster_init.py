@@ -10,10 +10,10 @@ from pathlib import Path
 
 import click
 
+from ha.admin import starting
 from ha.admin.kit import systemd
 from ha.admin.kit.lock import cluster_lock
 from ha.admin.kit.progress import unfinished
-from ha.admin.nodes.cluster import LiveCluster
 from ha.admin.nodes.creating import Creation
 from ha.admin.nodes.unfinished import Unfinished
 from ha.admin.setup import corosync, plan
@@ -39,7 +39,7 @@ from ha.cli.ha.cluster_files import (
 )
 from ha.cli.ha.conventions import examples, warn_if_given
 from ha.cli.ha.joining import own_invitation
-from ha.cli.ha.node_changes import shell_of, timeout_option, warn_of_names
+from ha.cli.ha.node_shell import shell_of, timeout_option, warn_of_names
 from ha.cli.render import json_answer, terminal
 from ha.client import configuration
 from ha.client.errors import ClientError
@@ -166,7 +166,7 @@ def _create_all(
             return
         with unfinished(lambda: "The cluster is not complete yet. "), terminal.progress("starting all nodes"):
             store_secrets()
-            work.run(LiveCluster(root, timeout_s), terminal.line)
+            work.run(lambda nodes: starting.await_quorum(root, nodes, timeout_s), terminal.line)
         record.end()
     warn_of_names(shell)
     if not root.prefix and not systemd.has_units(root):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha cluster add-node`, `replace-node` and `remove-node`, and what `ha cluster init --all` shares with them."""
+"""`ha cluster add-node`, `replace-node` and `remove-node`."""
 
 from __future__ import annotations
 
@@ -12,8 +12,7 @@ from ha.admin import lifecycle
 from ha.admin.backup import destroying
 from ha.admin.kit.lock import ClusterLock, cluster_lock
 from ha.admin.kit.progress import unfinished, wait_while
-from ha.admin.kit.server import require_root
-from ha.admin.kit.shell import Shell, playground_folder
+from ha.admin.kit.shell import Shell
 from ha.admin.nodes.adding import Addition
 from ha.admin.nodes.admission import WAIVER
 from ha.admin.nodes.cluster import LiveCluster
@@ -24,15 +23,14 @@ from ha.admin.nodes.unfinished import Unfinished
 from ha.admin.setup import plan
 from ha.cib.language.node_names import node_key
 from ha.cli.ha.changing import ask_to_go_ahead, show_result
-from ha.cli.ha.conventions import DEFAULT_TIMEOUT, Duration, examples, root_option
-from ha.cli.ha.node_shell import open_shell
+from ha.cli.ha.conventions import examples, root_option
+from ha.cli.ha.node_shell import shell_of, timeout_option, warn_of_names
 from ha.cli.render import json_answer, terminal
 from ha.cli.render.problems import problem_lines
 from ha.cli.render.screen import standard_output
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.proposals import Result
-from ha.client.source.workers import require_running_cluster
 from ha.client.status.model import Readiness, Status
 from ha.client.status.reading import read_status
 from ha.rmd.io.mode import haresources_mode
@@ -46,9 +44,6 @@ _READINESS: dict[Readiness, terminal.Styled] = {
     "unknown": terminal.Styled("The cluster's readiness could not be checked yet; see: ha status", "warning"),
 }
 
-timeout_option = click.option(
-    "--timeout", type=Duration(), default=DEFAULT_TIMEOUT, show_default=True, help="How long to wait for each step."
-)
 _yes = click.option("--yes", "-y", is_flag=True, help="Do not ask.")
 _dry_run = click.option("--dry-run", is_flag=True, help="Check the cluster and the machine, and change nothing.")
 _waiver = click.option(WAIVER, "is_waived", is_flag=True, help="End the standby without fencing the new machine.")
@@ -169,15 +164,6 @@ def remove_node(node: str, yes: bool, force: bool, dry_run: bool, timeout: float
     _show_readiness(root, shell)
 
 
-def shell_of(root: Root, own: str, command: str) -> Shell:
-    """Return the shell for a command that changes the machines of a cluster."""
-    require_running_cluster(command)
-    require_root(root)
-    if playground_folder(root) is not None:
-        raise ClientError(Exit.UNIMPLEMENTED, "a playground has a fixed set of nodes", "see: ha playground up --help")
-    return open_shell(root, own)
-
-
 @contextlib.contextmanager
 def _working(root: Root, command: str, *, dry_run: bool) -> Iterator[tuple[Shell, ClusterLock]]:
     shell = shell_of(root, root.node_name(), command)
@@ -203,13 +189,6 @@ def _fencing_of(node: str) -> str:
 def _conclude(text: str, result: Result) -> None:
     terminal.line(text)
     show_result(result)
-
-
-def warn_of_names(shell: Shell) -> None:
-    terminal.warn(*(
-        f"{node} was reached at {host}, but the other commands need its name: enter that in DNS or /etc/hosts"
-        for node, host in shell.hosts.items()
-    ))  # fmt: skip
 
 
 def _show_readiness(root: Root, shell: Shell) -> None:

@@ -18,7 +18,7 @@ from ha.admin.setup.plan import Node, PlanError
 from ha.admin.setup.virtualization import virtual_platform
 from ha.cli.ha.changing import ask_to_go_ahead
 from ha.cli.ha.conventions import Duration, examples, root_option
-from ha.cli.ha.node_changes import shell_of, timeout_option
+from ha.cli.ha.node_shell import shell_of, timeout_option
 from ha.cli.render import json_answer, terminal
 from ha.client import configuration
 from ha.client.errors import ClientError

@@ -16,8 +16,8 @@ from msgspec import Struct
 
 from ha.lib.machine import Instant
 from ha.rmd.core.restarts import WELL_MS
+from ha.rmd.model.timeouts import START_TIMEOUT_MS
 
-START_TIMEOUT_MS = 60_000
 SETTLE_MS = 200
 """How long a process must have been ready. One that has died before must have been ready for WELL_MS."""
 

@@ -17,9 +17,7 @@ from enum import Enum
 
 from ha.lib.machine import Execute, Instant, Outbox
 from ha.rmd.core.actions import ExecuteNewImage, KillCheck, StartCheck
-
-CHECK_TIMEOUT_MS = 60_000
-"""The configuration check is killed this long after the latest reload request."""
+from ha.rmd.model.timeouts import CHECK_TIMEOUT_MS
 
 
 class ReloadPhase(Enum):

@@ -14,13 +14,14 @@ from supervisor.states import ProcessStates
 from ha.lib.machine import Instant
 from ha.rmd.core.departure import Phase
 from ha.rmd.core.lifecycle import Mode, WorkerGivenUp
-from ha.rmd.core.readiness import START_TIMEOUT_MS, Starter, complete_at
+from ha.rmd.core.readiness import Starter, complete_at
 from ha.rmd.io import clock
 from ha.rmd.io.lifecycle import LifecycleRunner
 from ha.rmd.io.process import Worker
 from ha.rmd.io.systemd import Systemd
 from ha.rmd.io.workers import WorkerTable
 from ha.rmd.model import Escalation
+from ha.rmd.model.timeouts import START_TIMEOUT_MS
 from ha.rmd.msg import Progress
 
 

@@ -19,11 +19,10 @@ from ha.ccm.msg import GetMembership, MembershipEvent
 from ha.crm.msg import GetState, State
 from ha.ipc.client import Connection, NotConnected
 from ha.lib.machine import Message
-from ha.rmd.core.readiness import START_TIMEOUT_MS
-from ha.rmd.core.reload import CHECK_TIMEOUT_MS
 from ha.rmd.io import clock, pidfile
 from ha.rmd.io.stopping import STOP_ASKED
 from ha.rmd.model import CRMD
+from ha.rmd.model.timeouts import CHECK_TIMEOUT_MS, START_TIMEOUT_MS
 from ha.rmd.msg import GetWorkers, Progress, Workers
 from ha.root import Root
 

@@ -186,10 +186,8 @@ def test_the_process_ends_if_its_command_falls_silent(n2, monkeypatch):
 
 
 def test_the_process_ends_before_the_next_step_after_an_upgrade(n2, short_path, monkeypatch):
-    for name in ("installed", "new"):
-        (short_path / name).touch()
-    monkeypatch.setattr(serving, "__file__", str(short_path / "installed"))
+    (short_path / "new").touch()
     with served_in_a_thread(n2.root) as (wire, server):
-        (short_path / "new").replace(short_path / "installed")
+        monkeypatch.setattr("ha.__file__", str(short_path / "new"))
         wire.write(encode(Ping()), time.monotonic() + 60)
         server.result(60)

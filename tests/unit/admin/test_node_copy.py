@@ -14,20 +14,12 @@ from msgspec.structs import replace
 
 from ha.admin import command_names
 from ha.admin.kit import systemd
-from ha.admin.node_copy import (
-    HA_CF,
-    NODEINFO,
-    Entry,
-    NodeCopy,
-    PathError,
-    for_another_node,
-    install,
-    lending,
-    obstacles,
-    read_copy,
-)
-from ha.admin.node_copy.model import files_in
-from ha.admin.node_copy.places import PLACES
+from ha.admin.node_copy import lending
+from ha.admin.node_copy.installing import install, obstacles
+from ha.admin.node_copy.lending import for_another_node
+from ha.admin.node_copy.model import Entry, NodeCopy, PathError, files_in
+from ha.admin.node_copy.places import HA_CF, NODEINFO, PLACES
+from ha.admin.node_copy.reading import read_copy
 from ha.client.errors import ClientError
 from ha.client.source.command_names import is_switched
 from ha.heartbeat.io import config, cut_keys

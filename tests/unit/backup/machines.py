@@ -82,11 +82,13 @@ class FakeServices(Services):
     def start(self, layer, timeout_s):
         self.runs = True
 
-    def await_online(self, names, timeout_s):
-        assert self.runs
-
     def stop(self, timeout_s, *, everywhere):
         self.runs = False
+
+
+class FakeNode(Node):
+    def await_online(self, names, timeout_s):
+        assert self._services.is_running()
 
 
 class Machines:
@@ -95,7 +97,7 @@ class Machines:
         for root in self.roots.values():
             root.config_dir.mkdir(parents=True)
         self.services = {name: FakeServices(root) for name, root in self.roots.items()}
-        self.shell = FakeShell({name: Node(root, self.services[name]) for name, root in self.roots.items()})
+        self.shell = FakeShell({name: FakeNode(root, self.services[name]) for name, root in self.roots.items()})
         self.saved = folder / "saved"
 
     def write(self, node, path, text, mode=0o644):

@@ -13,13 +13,13 @@ import threading
 from collections import defaultdict
 
 from ha import node_config
-from ha.admin import keys, node_copy
+from ha.admin import keys
 from ha.admin.backup import node as backup
 from ha.admin.backup import stored_state
 from ha.admin.nodes import admission, node, reading
 from ha.admin.nodes.adding import Addition
-from ha.admin.nodes.cluster import Facts
 from ha.admin.nodes.creating import Creation
+from ha.admin.nodes.facts import Facts
 from ha.admin.nodes.removing import Removal
 from ha.admin.nodes.replacing import Replacement
 from ha.admin.rotation import node as rotation
@@ -202,7 +202,7 @@ class World:
         monkeypatch.setattr(node, "interface_of", lambda address: f"eth-{self._machine().name}")
         monkeypatch.setattr(reading, "address_towards", lambda host: self._machine().addresses[0])
         monkeypatch.setattr(Root, "boot_id", lambda root: f"{root.prefix} {self._machine().boots}")
-        monkeypatch.setattr(node_copy.reading, "Services", lambda root: self._machine())
+        monkeypatch.setattr("ha.admin.node_copy.reading.Services", lambda root: self._machine())
         monkeypatch.setattr(admission, "POLL_S", 0)
         monkeypatch.setattr(conf.ThisHost, "release", lambda host: (3, 1, 7))
         self._write_first_node()
@@ -360,7 +360,7 @@ class World:
         self.hosts.clear()
         for name in self.listed:
             self[name].is_tested = True
-        Creation(self, "web", self.members, self.layer, TIMEOUT_S, has_begun=True).run(self, print)
+        Creation(self, "web", self.members, self.layer, TIMEOUT_S, has_begun=True).run(self.await_online, print)
         return self
 
     def addition(self, text, tests_fencing=True):

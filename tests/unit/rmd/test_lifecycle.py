@@ -26,9 +26,9 @@ from ha.rmd.core.lifecycle import (
     TimePassed,
     WorkerGivenUp,
 )
-from ha.rmd.core.reload import CHECK_TIMEOUT_MS
 from ha.rmd.core.restarts import MGMTD_RETRY_MS, Exit, Response, Restarts
 from ha.rmd.model import Escalation, Recovery
+from ha.rmd.model.timeouts import CHECK_TIMEOUT_MS
 from ha.rmd.msg import LeaveCluster, LeftCluster, ResetNode, ResourcesStopped, StopResources
 
 TIMEOUT_MS = 1_000
