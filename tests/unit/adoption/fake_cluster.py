@@ -156,7 +156,12 @@ class FakeCluster:
 
 
 def plan_of(cib):
-    graph = etree.fromstring(decide_on(view(etree.tostring(cib))).graph_xml)
+    return list(_plan_of_text(etree.tostring(cib)))
+
+
+@functools.lru_cache(maxsize=256)  # the moves that are killed at each step pass through the same CIBs
+def _plan_of_text(text):
+    graph = etree.fromstring(decide_on(view(text)).graph_xml)
     return [step for each in graph.iterfind("synapse/action_set/*") if (step := step_of(each, 1))]
 
 

@@ -103,7 +103,9 @@ def test_dlms_fence_program(conf, target, expected):
     ],
     ids=lambda value: value[:20] if isinstance(value, str) else "",
 )
-def test_a_nodes_files(tmp_path, file, text, expected):
+def test_a_nodes_files(tmp_path, monkeypatch, file, text, expected):
+    monkeypatch.setattr("ha.corosync.io.admission.START_TIMEOUT_S", 0)  # no corosync is about to start
+
     def after_writing(files):
         for name, content in files.items():
             (tmp_path / "etc" / name).parent.mkdir(parents=True, exist_ok=True)

@@ -4,6 +4,11 @@ import pytest
 from tests.unit.backup.machines import Machines
 
 
+@pytest.fixture(autouse=True)
+def _quick_disk(monkeypatch):
+    monkeypatch.setattr("os.fsync", lambda descriptor: None)
+
+
 @pytest.fixture
 def old(tmp_path):
     return Machines(tmp_path / "old").with_cluster()

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """`ha cluster destroy`."""
 
-from itertools import count
 from pathlib import Path
 
 import msgspec
@@ -10,6 +9,7 @@ import pytest
 from ha.admin.backup import archive
 from ha.client.errors import ClientError
 from ha.haresources.model.record import RECORD, Record
+from tests.unit.admin.interruptions import at_each_step
 from tests.unit.backup.machines import NAMES, WEB, Machines, cib
 
 MAINTENANCE = (
@@ -40,8 +40,9 @@ def assert_refused(machines, cause):
 
 
 @pytest.mark.heavy
-def test_a_destruction_can_be_interrupted_anywhere(tmp_path):
-    for at in count():
+@at_each_step
+def test_a_destruction_can_be_interrupted_anywhere(tmp_path, steps):
+    for at in steps:
         machines = started(Machines(tmp_path / str(at)).with_cluster())
         before = machines.files()
         was_interrupted = machines.shell.interrupts(machines.destroy, at)

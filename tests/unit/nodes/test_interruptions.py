@@ -1,12 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Each command is interrupted before each of its steps, and is then run again."""
 
-from itertools import count
-
 import pytest
 
 from ha.admin.nodes.lockout import repair_keys
 from ha.client.errors import ClientError
+from tests.unit.admin.interruptions import at_each_step
 from tests.unit.nodes.world import Interrupted
 
 
@@ -60,9 +59,10 @@ def end_command():
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_the_same_command_finishes_the_work(machines, case):
+@at_each_step
+def test_the_same_command_finishes_the_work(machines, steps, case):
     nodes, prepare, command, subject, expected = CASES[case]
-    for at in count():
+    for at in steps:
         world = machines(nodes).create()
         if prepare:
             prepare(world)
@@ -78,9 +78,10 @@ def test_the_same_command_finishes_the_work(machines, case):
 
 
 @pytest.mark.parametrize("case", ["add a third", "replace at a new address", "readdress", "remove the third"])
-def test_the_machine_may_lose_its_power_at_any_step(machines, case):
+@at_each_step
+def test_the_machine_may_lose_its_power_at_any_step(machines, steps, case):
     nodes, prepare, command, subject, expected = CASES[case]
-    for at in count():
+    for at in steps:
         world = machines(nodes).create()
         if prepare:
             prepare(world)
@@ -98,9 +99,10 @@ def test_the_machine_may_lose_its_power_at_any_step(machines, case):
 @pytest.mark.parametrize(("case", "victim"), [
     ("add a third", "n1"), ("replace at a new address", "n2"), ("remove the third", "n1"),
 ])  # fmt: skip
-def test_another_node_may_reboot_before_the_command_is_run_again(machines, case, victim):
+@at_each_step
+def test_another_node_may_reboot_before_the_command_is_run_again(machines, steps, case, victim):
     nodes, prepare, command, subject, expected = CASES[case]
-    for at in count():
+    for at in steps:
         world = machines(nodes).create()
         if prepare:
             prepare(world)
@@ -114,8 +116,9 @@ def test_another_node_may_reboot_before_the_command_is_run_again(machines, case,
     assert at > 8
 
 
-def test_the_creation_of_a_cluster_can_be_interrupted(machines):
-    for at in count():
+@at_each_step
+def test_the_creation_of_a_cluster_can_be_interrupted(machines, steps):
+    for at in steps:
         world = machines(3)
         was_interrupted = is_disturbed(world, type(world).create, at, end_command)
         world.create().assert_whole(["n1", "n2", "n3"])
