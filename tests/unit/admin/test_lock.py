@@ -59,7 +59,10 @@ def shells(short_path, monkeypatch):
     for root in roots.values():
         root.path("/").mkdir()
         root.path(PLAYGROUND_MARKER).touch()
-    return {name: Shell(root, name) for name, root in roots.items()}
+    made = {name: Shell(root, name) for name, root in roots.items()}
+    yield made
+    for shell in made.values():
+        shell.close()
 
 
 @pytest.fixture

@@ -24,7 +24,9 @@ def shell(short_path, monkeypatch):
     (short_path / "ssh").write_text(LIKE_SSH)
     monkeypatch.setenv("HA_SSH", f"sh {short_path}/ssh")
     monkeypatch.setenv("PATH", os.path.dirname(sys.executable), prepend=os.pathsep)
-    return Shell(Root.choose(str(short_path)), "n1")
+    made = Shell(Root.choose(str(short_path)), "n1")
+    yield made
+    made.close()
 
 
 @pytest.mark.parametrize("node", ["n1", "n2"])
