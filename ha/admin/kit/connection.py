@@ -25,6 +25,7 @@ import msgspec
 from ha.admin import CONNECTION
 from ha.admin.kit.wire import Answer, Call, Ended, Output, Ping, Ready, Wire, encode
 from ha.lib.ssh import CONNECTION_LOST
+from ha.lib.system_calls import MFD_CLOEXEC, memfd_create
 
 PING_TIMEOUT_S = 5
 LOGIN_WAIT_S = 15
@@ -58,7 +59,7 @@ class _Connection:
 
     def __init__(self, line: Sequence[str]) -> None:
         with contextlib.ExitStack() as files:
-            self._stderr = files.enter_context(open(os.memfd_create("stderr"), "a+b"))
+            self._stderr = files.enter_context(open(memfd_create("stderr", MFD_CLOEXEC), "a+b"))
             self._process = subprocess.Popen(line, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self._stderr)
             assert self._process.stdin is not None and self._process.stdout is not None
             self._input = files.enter_context(self._process.stdin)

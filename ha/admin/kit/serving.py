@@ -22,6 +22,7 @@ from ha.admin.kit.server import Server
 from ha.admin.kit.wire import CHUNK_BYTES, Answer, Call, Ended, Output, Ping, Ready, Run, Serve, Wire, encode
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.lib.system_calls import MFD_CLOEXEC, memfd_create
 from ha.rmd.io import image
 from ha.root import Root
 
@@ -81,7 +82,7 @@ def _run(call: Run, wire: Wire[Call]) -> int:
 
     If the connection ends, the program goes on without a reader, as under sshd. A roll relies on that.
     """
-    with open(os.memfd_create("input"), "w+b") as source:
+    with open(memfd_create("input", MFD_CLOEXEC), "w+b") as source:
         source.write(call.data)
         source.seek(0)
         line = ["sh", "-c", 'exec "$@"', "sh", *call.command]
