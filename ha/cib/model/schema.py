@@ -45,6 +45,12 @@ def _drop_unused(grammar: etree._Element, begin: etree._Element) -> None:
             grammar.remove(define)
 
 
+def _free_attributes(define: etree._Element) -> frozenset[str]:
+    """Return the optional attributes of a definition's element that may have any value."""
+    alone = (each[0] for each in define.iterfind(f"{RNG}element/{RNG}optional") if len(each) == 1)
+    return frozenset(each.get("name", "") for each in alone if each.tag == f"{RNG}attribute" and len(each) == 0)
+
+
 class Schema:
     """Validates CIBs against `grammar`, which is one RELAX NG <grammar> without includes."""
 
@@ -53,6 +59,7 @@ class Schema:
         self._defines = {str(define.get("name")): define for define in grammar.iterchildren(f"{RNG}define")}
         self._compiled: dict[str, etree.RelaxNG] = {}
         self._faults = FaultFinder(grammar)
+        self._free_in_node_state = _free_attributes(self._defines["node_state"])
 
     def prepare(self) -> None:
         """Compile in advance the parts of the grammar that validate status updates. The others are compiled on first
@@ -139,11 +146,13 @@ class Schema:
     def _stays_valid(self, element: etree._Element, transaction: Transaction) -> bool:
         """Return True for a <node_state> that has valid attributes and no new child, without reading its history.
 
-        The grammar requires no child of it.
+        The grammar requires no child of it. Attributes that cannot be invalid are left out, because libxml2 tries
+        every subset of the optional attributes that an element has.
         """
         if element.tag != "node_state" or transaction.is_new(element) or transaction.added_to(element):
             return False
-        return bool(self._relaxng("node_state").validate(etree.Element("node_state", attributes_of(element))))
+        checked = {name: text for name, text in attributes_of(element).items() if name not in self._free_in_node_state}
+        return bool(self._relaxng("node_state").validate(etree.Element("node_state", checked)))
 
     def _validate(
         self, start: str, element: etree._Element, line: Callable[[etree._Element], int] = line_of

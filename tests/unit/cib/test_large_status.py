@@ -98,3 +98,9 @@ def test_an_invalid_addition_to_the_history_is_refused(write):
     with pytest.raises(Refusal):
         apply_write(document, write, load())
     assert document.snapshot() == before
+
+
+@pytest.mark.parametrize("state", [' stray="1"', ' crmd="online" node_in_maintenance="perhaps"'])
+def test_an_invalid_attribute_of_a_node_state_is_refused(state):
+    with pytest.raises(Refusal, match=r"stray|perhaps"):
+        apply_write(large(), merge(state=state), load())
