@@ -25,6 +25,8 @@ class MembersHaveTheVotes(Watcher):
     Exactly half of the votes may be enough, because corosync breaks the tie.
     """
 
+    WORKERS = ("ccm",)
+
     def __init__(self, settings: Settings) -> None:
         self._votes = settings.votes()
 
@@ -50,6 +52,8 @@ class NoOutdatedQuorum(Watcher):
 
     corosync itself takes longer after a thaw, and while it waits for a quorum device.
     """
+
+    WORKERS = ("ccm",)
 
     def __init__(self, agenda: Agenda, settings: Settings) -> None:
         self._agenda = agenda

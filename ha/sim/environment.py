@@ -40,6 +40,8 @@ class Environment:
         """The time of the last trace line that is not of a quiet level."""
         self._chances: dict[str, Random] = {}
         self._digest = checksum.new()
+        self.digest = self._digest.update
+        """Adds bytes to the fingerprint of the run."""
         self._serial = 0
 
     def chance(self, name: str) -> Random:
@@ -51,10 +53,6 @@ class Environment:
     def next_serial(self) -> int:
         self._serial += 1
         return self._serial
-
-    def digest(self, data: bytes) -> None:
-        """Add the data to the fingerprint of the run."""
-        self._digest.update(data)
 
     @property
     def fingerprint(self) -> str:

@@ -19,6 +19,8 @@ SLACK_US = 2 * SECOND
 class MajorityIsSpared(Watcher):
     """Checks single DC: no node outside the newest view with quorum fences one of its holders for a DC."""
 
+    WORKERS = ("ccm", "stonithd")
+
     def __init__(self, world: World) -> None:
         self._world = world
         self._newest: View | None = None

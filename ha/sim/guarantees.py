@@ -94,6 +94,8 @@ class AgreedViews(Watcher):
     frozen.
     """
 
+    WORKERS = ("ccm", "crmd")
+
     def __init__(self) -> None:
         self.views: dict[ViewId, _SeenView] = {}
         self.newest: dict[str, ViewId] = {}
@@ -155,6 +157,8 @@ class OneQuorum(Watcher):
     A view no longer counts once any of its members has left it, or all of them have lost power or ended their workers.
     """
 
+    WORKERS = ("ccm",)
+
     def __init__(self, world: World) -> None:
         self.world = world
         self.held: dict[str, View | None] = {}
@@ -185,6 +189,8 @@ class OneQuorum(Watcher):
 class EqualCibs(Watcher):
     """Checks durable configuration: CIBs with the same version have the same bytes and digest on all nodes."""
 
+    WORKERS = ("cib",)
+
     def __init__(self) -> None:
         self.digests: dict[Version, tuple[str, str]] = {}
         self.bytes: dict[Version, tuple[str, bytes]] = {}
@@ -193,7 +199,7 @@ class EqualCibs(Watcher):
     def carrying_out(self, process: Process, effect: Effect) -> None:
         if not self.armed:
             return
-        if isinstance(effect, Send) and isinstance(effect.message, Changed) and process.name == "cib":
+        if isinstance(effect, Send) and isinstance(effect.message, Changed):
             self._check_digest(process.host.name, effect.message)
         elif isinstance(effect, Execute) and isinstance(effect.request, PublishCib):
             self._check_bytes(process.host.name, effect.request)
@@ -223,6 +229,8 @@ class NoStaleRequests(Watcher):
 
     lrmd persists the newest view for which it has run an operation, so the check also holds across its restarts.
     """
+
+    WORKERS = ("crmd", "lrmd")
 
     def __init__(self) -> None:
         self._newest_view: dict[Process, ViewId] = {}
@@ -341,6 +349,8 @@ class ViewSynchrony(Watcher):
     receive the same multicasts between them. The check starts again for a module whenever it reconnects to ccm.
     """
 
+    WORKERS = ("ccm",)
+
     def __init__(self) -> None:
         self._multicasts: dict[tuple[str, bytes], list[tuple[Process, int]]] = {}
         """By node and message body: each ccm process that was asked to multicast it, and the number of that step."""
@@ -349,8 +359,6 @@ class ViewSynchrony(Watcher):
         self._between: dict[tuple[str, ViewId, ViewId], tuple[str, list[tuple[str, bytes]]]] = {}
 
     def stepped(self, process: Process, event: Event, effects: list[Effect]) -> None:
-        if process.name != "ccm":
-            return
         if isinstance(event, Started) and not event.persisted:
             self._first_runs.add(process)
         elif isinstance(event, Connected):

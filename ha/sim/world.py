@@ -8,7 +8,7 @@ guarantee raises Violation, which ends the run.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import get_args
+from typing import ClassVar, get_args
 
 from msgspec import Struct
 
@@ -52,6 +52,9 @@ class Stack(Struct, frozen=True):
 class Watcher:
     """Base of the checkers and other observers of a simulation. Every hook does nothing by default."""
 
+    WORKERS: ClassVar[tuple[str, ...]] = ()
+    """If set, `stepped` and `carrying_out` are called only for these workers. That saves time."""
+
     def spawned(self, process: Process) -> None: ...
     def stepped(self, process: Process, event: Event, effects: list[Effect]) -> None: ...
     def carrying_out(self, process: Process, effect: Effect) -> None: ...
@@ -63,6 +66,18 @@ class Watcher:
     def powered_off(self, node: Node) -> None: ...
 
 
+class _Hooks(dict[str, list[Callable[..., None]]]):
+    """One hook of all watchers, by worker. For speed, it leaves out the watchers that would do nothing."""
+
+    def __init__(self, hook: str, watchers: Iterable[Watcher]) -> None:
+        self._hook = hook
+        self._watchers = [each for each in watchers if getattr(type(each), hook) is not getattr(Watcher, hook)]
+
+    def __missing__(self, worker: str) -> list[Callable[..., None]]:
+        interested = (each for each in self._watchers if not each.WORKERS or worker in each.WORKERS)
+        return self.setdefault(worker, [getattr(each, self._hook) for each in interested])
+
+
 class World:
     def __init__(
         self, stack: Stack, names: Iterable[str], *, seed: int, watchers: Iterable[Watcher] = (),
@@ -72,8 +87,6 @@ class World:
         self.env = env = Environment(seed)
         self.agenda, self.trace, self.chance, self.log = env.agenda, env.trace, env.chance, env.log
         self.watchers: list[Watcher] = []
-        self._watch_steps: list[Callable[[Process, Event, list[Effect]], None]] = []
-        self._watch_effects: list[Callable[[Process, Effect], None]] = []
         self.watch(*watchers)
         self.options = dict(options or {})
         self.misbehaviours: list[Misbehaviour] = []
@@ -91,14 +104,14 @@ class World:
         return Host(name, disk, Agents(self.env, name, self.misbehaviours, self))
 
     def watch(self, *watchers: Watcher) -> None:
-        """Add watchers. For speed, the hooks for steps and effects are called only where they are overridden."""
+        """Add watchers."""
         self.watchers += watchers
-        self._watch_steps += [w.stepped for w in watchers if type(w).stepped is not Watcher.stepped]
-        self._watch_effects += [w.carrying_out for w in watchers if type(w).carrying_out is not Watcher.carrying_out]
+        self._watch_steps = _Hooks("stepped", self.watchers)
+        self._watch_effects = _Hooks("carrying_out", self.watchers)
 
     def watch_only(self, *watchers: Watcher) -> None:
         """Replace all watchers."""
-        self.watchers, self._watch_steps, self._watch_effects = [], [], []
+        self.watchers = []
         self.watch(*watchers)
 
     @property
@@ -113,7 +126,7 @@ class World:
 
     def stepped(self, process: Process, event: Event, effects: list[Effect]) -> None:
         self.env.digest(f"{self.agenda.now_us} {process.label} {type(event).__name__} {len(effects)}\n".encode())
-        for watch in self._watch_steps:
+        for watch in self._watch_steps[process.name]:
             watch(process, event, effects)
 
     def carrying_out(self, process: Process, effect: Effect) -> None:
@@ -126,7 +139,7 @@ class World:
             self.env.digest(f"{effect.operation} {type(effect.request).__name__}".encode())
         elif kind is not Note:
             self.env.digest(_NAMES[kind])
-        for watch in self._watch_effects:
+        for watch in self._watch_effects[process.name]:
             watch(process, effect)
 
     def execute(self, process: Process, operation: str, request: object) -> None:
