@@ -22,7 +22,7 @@ from hypothesis import settings
 
 from ha.cli.entry import GARBAGE_THRESHOLD
 
-pytest_plugins = ("tests.reports.outcomes", "tests.reports.meter")
+pytest_plugins = ("tests.marking", "tests.reports.outcomes", "tests.reports.meter")
 
 gc.set_threshold(GARBAGE_THRESHOLD)
 os.environ["TZ"] = "UTC"  # date rules mean local time

@@ -66,6 +66,30 @@ def test_the_release_check_collects_each_skip_once_with_its_reason(tmp_path):
     assert re.fullmatch(r"SKIPPED \S*test_limited: no IPv6 here\n", skips.read_text())
 
 
+REPEATS = """
+import pytest
+pytestmark = pytest.mark.heavy_repeats
+def test_single(): pass
+@pytest.mark.parametrize("case", "abc")
+def test_first(case): pass
+@pytest.mark.heavy_repeats({sample})
+@pytest.mark.parametrize("case", "abc")
+def test_named(case): pass
+"""
+
+
+def test_only_the_cases_outside_the_sample_are_heavy(tmp_path):
+    (tmp_path / "test_it.py").write_text(REPEATS.format(sample="'b', 'c'"))
+    listed = run_pytest("-ptests.marking", "-m", "heavy", "-rp", tmp_path).stdout
+    assert re.findall(r"PASSED .*::test_(.*)", listed) == ["first[b]", "first[c]", "named[a]"]
+
+
+def test_a_sample_with_an_unknown_case_is_an_error(tmp_path):
+    (tmp_path / "test_it.py").write_text(REPEATS.format(sample="'b', 'd'"))
+    done = run_pytest("-ptests.marking", tmp_path)
+    assert done.returncode != 0 and "test_named has no case d" in done.stdout
+
+
 BUSY_DAEMON = """
 import subprocess, sys
 from tests.lab.cgroups import own_group
