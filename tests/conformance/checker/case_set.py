@@ -133,11 +133,11 @@ def extract(archive: Path, dest: Path) -> None:
         if hasattr(tarfile, "data_filter"):
             tar.extractall(dest, filter="data")
         else:  # 3.11 before 3.11.4
-            for member in tar.getmembers():
+            for member in tar:
                 clean = Path(member.name)
                 if not member.isfile() or clean.is_absolute() or ".." in clean.parts:
                     raise SystemExit(f"{archive}: unexpected member {member.name}")
-            tar.extractall(dest)
+                tar.extract(member, dest, set_attrs=False)
 
 
 def select(cases: list[Case], patterns: list[str], groups: list[str]) -> list[Case]:

@@ -47,14 +47,21 @@ def unpack_release(release, folder):
     subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
 
 
+@pytest.fixture(scope="module")
+def releases(tmp_path_factory):
+    """The folder of the unpacked releases. The tests share it, so that each release is compiled only once."""
+    return tmp_path_factory.mktemp("releases")
+
+
 @pytest.fixture
-def installation(tmp_path, release):
+def installation(tmp_path, releases, release):
     """The earlier release is installed."""
-    unpack_release(release, tmp_path / "old")
-    if not (hub := tmp_path / "old/ha/playground").exists():  # where the hub is started from
-        shutil.copytree(tmp_path / "old/ha/cli/playground", hub)
+    if not (old := releases / release).exists():
+        unpack_release(release, old)
+    if not (hub := old / "ha/playground").exists():  # where the hub is started from
+        shutil.copytree(old / "ha/cli/playground", hub)
     installation = Installation(tmp_path)
-    installation.switch_to(tmp_path / "old")
+    installation.switch_to(old)
     return installation
 
 
@@ -103,54 +110,7 @@ def recorded_digests(c, name):
     return set(status.xpath(f"//lrm_rsc_op[@id='{name}_last_0']/@op-digest"))
 
 
-def case(release, order):
-    """The gate upgrades from the last release, whose DC then leads new nodes until the end."""
-    marks = () if (release, order) == (LAST_RELEASE, "dc-last") else pytest.mark.release
-    return pytest.param(release, order == "dc-first", id=f"{release}-{order}", marks=marks)
-
-
-@pytest.mark.parametrize(
-    ("release", "dc_first"), [case(release, order) for release in RELEASES for order in ("dc-first", "dc-last")]
-)
-def test_no_resource_is_restarted(installation, monkeypatch, release, dc_first):
-    must_unmanage = release == "0.1.0" and not dc_first
-    resources = ORDINARY | RESTARTED_BY_0_1_0
-    monkeypatch.setenv("PYTHONPATH", str(installation.current))
-    with cluster.running(3) as c:
-        monkeypatch.delenv("PYTHONPATH")
-        log = c.folder / "dummy.log"
-        xml = "".join(primitive(name, {"log": log, **own}, monitor) for name, (own, monitor) in resources.items())
-        c.load(f"<configuration><resources>{xml}</resources></configuration>")
-        c.run("n1", "crm_resource", "--wait")
-        if must_unmanage:
-            set_managed(c, RESTARTED_BY_0_1_0, "false")
-        current_digest = operation_digest({"log": str(log), "note": "a\nb\tc"})
-        assert (current_digest in recorded_digests(c, "newline")) is (release != "0.1.0")
-        before = changes(log)
-        assert {line.split()[-3] for line in before} == set(resources), before
-
-        installation.switch_to(installation.release("new"))
-        dc, earlier = leader(c, "n1"), list(c.layout.nodes)
-        for node in sorted(c.layout.nodes, key=lambda node: node == dc, reverse=dc_first):
-            upgrade(c, node)
-            earlier.remove(node)
-            check_status(c, node, release, earlier)
-        if must_unmanage:
-            set_managed(c, RESTARTED_BY_0_1_0, "true")
-        for recheck in range(3):
-            c.run("n1", "crm_attribute", "--name", "note", "--update", str(recheck))
-            c.run("n1", "crm_resource", "--wait")
-        assert changes(log) == before
-        assert recorded_digests(c, "newline") == {current_digest}
-
-        c.run("n1", "crm_resource", "-r", "newline", "-p", "state", "-v", str(c.folder / "state"))
-        c.run("n1", "crm_resource", "--wait")
-        assert [line.split()[-3:-1] for line in changes(log)[len(before) :]] == [
-            ["newline", "stop"],
-            ["newline", "start"],
-        ]
-
-
+# This test comes first: its one node compiles a release, which three nodes would do three times at once.
 @pytest.mark.parametrize("release", RELEASES)
 def test_what_a_release_has_stored_opens_after_a_power_cut(installation, monkeypatch):
     monkeypatch.setenv("PYTHONPATH", str(installation.current))
@@ -177,3 +137,51 @@ def stored_configuration(c):
     """Return each element of the configuration as (tag, attributes), except the DC's version."""
     configuration = etree.fromstring(c.run("n1", "cibadmin", "-Q", "-o", "configuration").stdout)
     return [(each.tag, dict(each.attrib)) for each in configuration.iter() if each.get("name") != "dc-version"]
+
+
+def case(release, order):
+    """The gate upgrades from the last release, whose DC then leads new nodes until the end."""
+    marks = () if (release, order) == (LAST_RELEASE, "dc-last") else pytest.mark.release
+    return pytest.param(release, order == "dc-first", id=f"{release}-{order}", marks=marks)
+
+
+@pytest.mark.parametrize(
+    ("release", "dc_first"), [case(release, order) for release in RELEASES for order in ("dc-first", "dc-last")]
+)
+def test_no_resource_is_restarted(installation, monkeypatch, release, dc_first):
+    must_unmanage = release == "0.1.0" and not dc_first
+    resources = ORDINARY | RESTARTED_BY_0_1_0
+    monkeypatch.setenv("PYTHONPATH", str(installation.current))
+    with cluster.running(3) as c:
+        monkeypatch.delenv("PYTHONPATH")
+        log = c.folder / "dummy.log"
+        xml = "".join(primitive(name, {"log": log, **own}, monitor) for name, (own, monitor) in resources.items())
+        c.load(f"<configuration><resources>{xml}</resources></configuration>")
+        c.run("n1", "crm_resource", "--wait")
+        if must_unmanage:
+            set_managed(c, RESTARTED_BY_0_1_0, "false")
+        current_digest = operation_digest({"log": str(log), "note": "a\nb\tc"})
+        assert (current_digest in recorded_digests(c, "newline")) is (release != "0.1.0")
+        before = changes(log)
+        assert {line.split()[-3] for line in before} == set(resources), before
+
+        installation.switch_to(SOURCE)
+        dc, earlier = leader(c, "n1"), list(c.layout.nodes)
+        for node in sorted(c.layout.nodes, key=lambda node: node == dc, reverse=dc_first):
+            upgrade(c, node)
+            earlier.remove(node)
+            check_status(c, node, release, earlier)
+        if must_unmanage:
+            set_managed(c, RESTARTED_BY_0_1_0, "true")
+        for recheck in range(3):
+            c.run("n1", "crm_attribute", "--name", "note", "--update", str(recheck))
+            c.run("n1", "crm_resource", "--wait")
+        assert changes(log) == before
+        assert recorded_digests(c, "newline") == {current_digest}
+
+        c.run("n1", "crm_resource", "-r", "newline", "-p", "state", "-v", str(c.folder / "state"))
+        c.run("n1", "crm_resource", "--wait")
+        assert [line.split()[-3:-1] for line in changes(log)[len(before) :]] == [
+            ["newline", "stop"],
+            ["newline", "start"],
+        ]

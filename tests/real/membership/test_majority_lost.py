@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.real.support import cluster
+from tests.real.support import forked_ha
 from tests.real.support.cluster import TestCluster
 from tests.real.support.waiting import wait_for
 
@@ -33,7 +33,7 @@ def log_of(c: TestCluster, node: str) -> str:
 
 
 def test_the_services_restart_on_the_surviving_node() -> None:
-    with cluster.running(3) as c:
+    with forked_ha.running(3) as c:
         c.add_recorder("web")
         c.settle()
         for lost in ("n2", "n3"):
@@ -62,7 +62,7 @@ def test_the_services_restart_on_the_surviving_node() -> None:
 
 def test_one_of_two_nodes_continues_and_the_other_rejoins() -> None:
     """Fencing is disabled, because a fence device would power the lost node on."""
-    with cluster.running(2) as c:
+    with forked_ha.running(2) as c:
         c.load(WITHOUT_FENCING.format(c.recorder("web")))
         c.settle()
         for node in ("n1", "n2"):

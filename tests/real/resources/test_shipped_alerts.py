@@ -8,7 +8,7 @@ import signal
 
 import pytest
 
-from tests.real.support import cluster
+from tests.real.support import forked_ha
 from tests.real.support.receivers import Webhook, install_sendmail, receiving
 from tests.real.support.waiting import wait_for
 
@@ -33,7 +33,7 @@ def hook():
 
 @pytest.fixture(scope="module")
 def c(hook):
-    with cluster.running(3) as running:
+    with forked_ha.running(3) as running:
         running.run("n1", "ha", "alert", "add", "pager", "--webhook", f"{hook.url}/in/{SECRET}", "--secret")
         running.add_recorder("web")
         running.settle()

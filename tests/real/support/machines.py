@@ -17,6 +17,7 @@ from pathlib import Path
 from ha.playground.power import clear_volatile_state, family, signal_all
 from ha.root import Root
 from tests.real.support.cluster import AGENT
+from tests.real.support.forked_ha import run_ha
 from tests.real.support.ports import free_ports
 
 NAMES = ("alpha", "beta", "gamma")
@@ -43,6 +44,8 @@ class Machines:
     def type(self, name: str, *words: str, stdin: str = "") -> subprocess.CompletedProcess[str]:
         command = str(Path(sys.executable).parent / words[0])
         environment = {**os.environ, "HA_ROOT": self.root(name).prefix, "PATH": self.path}
+        if words[0] == "ha" and not stdin:
+            return run_ha(words[1:], environment)
         return subprocess.run(
             [command, *words[1:]], env=environment, input=stdin, text=True, capture_output=True, timeout=60, check=False
         )

@@ -56,6 +56,7 @@ def corosync_conf(nodes=THREE, totem=ENCRYPTED, quorum="", links=2):
 @pytest.fixture(params=["with ha.cf", "without ha.cf"])
 def root(request, short_path, monkeypatch):
     monkeypatch.delenv("CIB_file", raising=False)
+    monkeypatch.setattr("ha.corosync.io.admission.START_TIMEOUT_S", 0)  # no corosync is about to start
     made = Root.choose(short_path / "n")
     made.config_dir.mkdir(parents=True)
     (made.config_dir / "nodeinfo").write_text("n1\n")
