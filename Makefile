@@ -40,7 +40,7 @@ help:
 check: lint ## the linters and the unit tests
 	$(PARALLEL) $(QUICK) $(UNIT)
 
-test: lint ## also scenarios, short searches and real processes, without root
+test: lint ## also a sample of the scenarios, short searches and real processes, without root
 	$(PARALLEL) $(QUICK) $(IN_PROCESS)
 	$(BY_FILE) $(QUICK) tests/real
 
@@ -101,7 +101,7 @@ lint: setup ## ruff on all code, mypy on ha/, and the import contracts
 lint-scripts: ## ShellCheck on shell scripts and ESLint on the console, for the files added since release 0.2.0
 	@.ci/lint-scripts
 
-test-simulated: setup ## the heavy tests with simulated clusters, such as the seeds that have found bugs
+test-simulated: setup ## the heavy tests with simulated clusters, such as most scenarios and the seeds that have found bugs
 	$(PARALLEL) $(HEAVY) $(SIMULATED)
 
 test-long: setup ## the other heavy tests that run in one process, such as Pacemaker's scheduler cases

@@ -12,6 +12,8 @@ from ha.cib.model.document import Document
 from ha.cib.schema import load
 from tests.conformance.cases import CASES, NO_CASES
 
+pytestmark = pytest.mark.heavy
+
 EXCEPTIONS = {
     "colocation-influence.xml": "influence='invalid' is not allowed",  # tests how the scheduler takes a bad value
     "failcount-block.xml": "lacks the attribute 'id'",  # a node_state of a node without an id

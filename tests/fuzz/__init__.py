@@ -3,6 +3,6 @@
 
     python -m tests.fuzz [--examples 100000] [--seed 1] [--target NAME] ...
 
-`make test` runs a short round (test_targets.py). Input that once broke a parser is added to its corpus.
+The gate runs a short round (test_targets.py). Input that once broke a parser is added to its corpus.
 `tests.fuzz.programs` sends well-formed but semantically invalid messages to the workers' cores.
 """

@@ -32,6 +32,7 @@ def test_each_corpus_sample_is_accepted_or_rejected(name: str) -> None:
             TARGETS[name].take(data)
 
 
+@pytest.mark.heavy_repeats  # `make test` gives every parser its corpus
 @pytest.mark.parametrize("name", TARGETS)
 @settings(max_examples=60, deadline=None, suppress_health_check=list(HealthCheck))
 @given(piece=st.integers(0, 2**16), changes=edits)

@@ -86,6 +86,7 @@ def is_left_running(root, now_s):
     return any(resource.blocked or not resource.managed for resource in cluster.node("n1").running)
 
 
+@pytest.mark.heavy_repeats
 @pytest.mark.parametrize("seed", range(3))
 def test_the_crmd_knows_every_resource_that_may_be_unmanaged(seed):
     generator, seen = Generator(seed), set()
@@ -99,6 +100,7 @@ def test_the_crmd_knows_every_resource_that_may_be_unmanaged(seed):
     assert seen >= {(True, True), (False, False)}
 
 
+@pytest.mark.heavy_repeats
 @pytest.mark.parametrize(("task", "interval_ms"), FAILURES)
 def test_the_crmd_knows_every_resource_that_a_failure_may_block(task, interval_ms):
     failure = operation("A", task, "n1", interval_ms=interval_ms, rc=1, call=2, name="A_last_failure_0")

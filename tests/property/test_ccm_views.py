@@ -102,6 +102,7 @@ def test_faults_violate_no_guarantee_and_the_cluster_converges(size: int) -> Non
         assert world.agreement("".join(world.names)), f"seed {seed}: {describe(world)}"
 
 
+@pytest.mark.heavy_repeats
 @pytest.mark.parametrize("size", [3, 4, 5])
 def test_broken_links_end_in_the_largest_fully_connected_sets(size: int) -> None:
     for seed in range(SEEDS):

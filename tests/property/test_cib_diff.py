@@ -47,6 +47,7 @@ def _documents(draw: Callable[[st.SearchStrategy[list[etree._Element]]], list[et
     return Document(parse(etree.tostring(document.root)))
 
 
+@pytest.mark.heavy
 @settings(max_examples=60, deadline=None)
 @given(_documents(), _documents())
 def test_diff_then_apply(old: Document, new: Document) -> None:

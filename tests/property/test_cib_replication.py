@@ -114,6 +114,7 @@ def test_nothing_acknowledged_is_lost(seed: int, nodes: int, steps: int) -> None
     assert _run(seed, nodes, steps) == []
 
 
+@pytest.mark.heavy
 def test_a_writer_that_treats_memory_as_durable_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
     def cannot_store(self: Writer, node: str, message: CannotStore) -> None:
         if message.seq < 0:

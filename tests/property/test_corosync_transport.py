@@ -43,6 +43,7 @@ def repair(world):
     world.run(1_000)
 
 
+@pytest.mark.heavy_repeats("0", "1", "2", "3", "4")
 @pytest.mark.parametrize("seed", range(60))
 def test_messages_arrive_in_order_or_their_loss_is_reported_afterwards(seed):
     chance, world, sent = random.Random(seed), World(), []

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
@@ -16,6 +17,8 @@ from ha.lib.machine import Message
 from tests.scenarios.crm.policy import decide
 from tests.scenarios.crm.test_cluster import RESOURCES, active_on, recurring
 from tests.scenarios.crm.world import World
+
+pytestmark = pytest.mark.heavy  # `make test` has scenario files on this subject
 
 NAMES = ("n1", "n2", "n3")
 names = st.sampled_from(NAMES)

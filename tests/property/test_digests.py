@@ -107,6 +107,7 @@ def started(parameters, by_0_1_0=False, operations=MONITOR):
     return history
 
 
+@pytest.mark.heavy_repeats
 @WRITERS
 @SEEDED
 @given(parameters=PARAMETERS)
@@ -114,6 +115,7 @@ def test_an_unchanged_resource_is_left_alone(by_0_1_0, parameters):
     assert tasks(cluster(parameters, started(parameters, by_0_1_0))) == set()
 
 
+@pytest.mark.heavy_repeats
 @WRITERS
 @SEEDED
 @given(parameters=PARAMETERS, suffix=VALUES.filter(bool))
@@ -124,6 +126,7 @@ def test_a_changed_parameter_restarts_or_reloads(by_0_1_0, parameters, suffix):
     assert ordered == (RESTART if kind in ("fixed", "private") or restart_digest_is_unknown else RELOAD)
 
 
+@pytest.mark.heavy_repeats
 @WRITERS
 @SEEDED
 @given(parameters=PARAMETERS)

@@ -65,6 +65,7 @@ def test_five_megabytes_arrive_under_all_network_conditions(weather: Weather) ->
     assert world.hosts["b"].bodies("cib", "a") == [body]
 
 
+@pytest.mark.heavy
 @settings(max_examples=20, deadline=None)
 @given(
     seed=st.integers(0, 2**32),

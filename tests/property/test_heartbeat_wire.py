@@ -27,6 +27,7 @@ values = st.recursive(
 )
 
 
+@pytest.mark.heavy
 @given(st.lists(st.tuples(names, values), max_size=10).map(Fields))
 def test_netstring_round_trip(fields: Fields) -> None:
     assert unpack(pack(fields, KEY), KEY) == fields
@@ -67,6 +68,7 @@ anything = st.recursive(
 )
 
 
+@pytest.mark.heavy
 @given(st.sampled_from(["NS_ha_data", "NS_ha_ack"]), st.one_of(st.binary(max_size=40), anything.map(encode)))
 def test_packed_garbage_is_a_wire_error(kind: str, data: bytes) -> None:
     with contextlib.suppress(WireError):

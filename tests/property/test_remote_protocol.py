@@ -161,6 +161,7 @@ class Course:
                 host.send(b"garbage")
 
 
+@pytest.mark.heavy
 @settings(max_examples=200)
 @given(st.lists(st.one_of(REQUESTS, ANSWERS, ANSWERS.map(tuple), OTHERS), min_size=15, max_size=50))
 def test_every_request_ends_once_whatever_the_host_does(steps):

@@ -17,6 +17,8 @@ from ha.sim.stack import make_world
 from ha.sim.world import Watcher
 from ha.stonith.msg import Fenced
 
+pytestmark = pytest.mark.heavy  # `make test` has test_starting_alone.py
+
 DEVICE = {"ground": "corosync", "qdevice": "yes"}
 REGISTER = {"tie_breaker": "register"}
 RESOURCES = ["primitive switch stonith:fence_switch", "primitive web ocf:heartbeat:Dummy op monitor interval=10s"]

@@ -15,6 +15,8 @@ from ha.sim.stack import make_world
 from ha.sim.world import Watcher
 from ha.stonith.msg import Fenced, FenceNode
 
+pytestmark = pytest.mark.heavy  # `make test` has scenario files with fencing
+
 ALERT = (
     '<configuration><alerts><alert id="a" path="/bin/page"><select><select_fencing/></select></alert></alerts>'
     "</configuration>"

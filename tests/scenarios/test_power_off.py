@@ -17,6 +17,8 @@ from ha.stonith.core.power_questions import MAX_QUESTIONS
 from ha.stonith.model.execution import RunFenceAgent
 from ha.stonith.msg import DrillDevices, DrillsBegun, FencingStatus, GetFencingStatus
 
+pytestmark = pytest.mark.heavy_repeats
+
 EARLY_S, DEADTIME_S = 2.5, 14
 """Bounds for the time since a fault, whose node has sent its last packet up to a second before."""
 
@@ -116,12 +118,14 @@ def test_a_node_that_is_off_is_dead_after_one_question_and_is_still_fenced(count
     assert len(guests.story.questions) == 1
 
 
+@pytest.mark.heavy
 def test_another_node_asks_if_the_first_choice_is_off_too():
     guests = Guests(count=5)
     assert guests.lose("n1", "n3")["start"] < EARLY_S
     assert sorted(guests.story.questions) == [("n2", "power", "n1"), ("n2", "power", "n3")]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("worker", ["heartbeat", "stonithd", "ccm"])
 def test_it_works_after_the_restart_of_a_worker(worker):
     guests = Guests()
@@ -130,6 +134,7 @@ def test_it_works_after_the_restart_of_a_worker(worker):
     assert guests.lose("n3")["start"] < EARLY_S
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("kind", ["says on", "fails", "hangs", "late"])
 def test_any_other_answer_changes_nothing(kind):
     guests = Guests()
@@ -140,6 +145,7 @@ def test_any_other_answer_changes_nothing(kind):
     assert at["n3 dead"] > DEADTIME_S
 
 
+@pytest.mark.heavy
 def test_twenty_pauses_fence_nobody_and_cost_one_question_each():
     guests = Guests()
     for number in range(20):
@@ -148,6 +154,7 @@ def test_twenty_pauses_fence_nobody_and_cost_one_question_each():
     assert guests.story.at == {} and len(guests.story.questions) == 20
 
 
+@pytest.mark.heavy
 def test_a_node_that_pauses_all_the_time_costs_few_questions():
     guests = Guests()
     for _ in range(15):
@@ -156,6 +163,7 @@ def test_a_node_that_pauses_all_the_time_costs_few_questions():
     assert len(guests.story.questions) == MAX_QUESTIONS
 
 
+@pytest.mark.heavy
 def test_a_lost_keepalive_costs_no_question():
     guests = Guests()
     for _ in range(10):
@@ -166,6 +174,7 @@ def test_a_lost_keepalive_costs_no_question():
     assert guests.story.questions == []
 
 
+@pytest.mark.heavy
 def test_an_isolated_node_does_not_ask_about_the_others():
     guests = Guests(count=5)
     guests.isolate("n1")
@@ -185,6 +194,7 @@ def test_a_packet_voids_a_late_answer(pauses_again):
     assert guests.story.questions and guests.story.at == {}
 
 
+@pytest.mark.heavy
 def test_a_packet_voids_an_answer_that_is_on_its_way():
     guests = Guests()
     guests.answer("says off", extra_ms=1_000)
@@ -201,6 +211,7 @@ def test_a_packet_voids_an_answer_that_is_on_its_way():
     assert guests.story.questions[0] == ("n1", "power", "n3") and guests.story.at == {}
 
 
+@pytest.mark.heavy
 def test_a_lie_has_no_effect_while_any_node_receives_packets():
     guests = Guests(count=5)
     guests.answer("says off")
@@ -224,6 +235,7 @@ def test_the_answer_does_not_count_as_a_fence():
     assert at["n3 dead"] < EARLY_S and "start" not in at
 
 
+@pytest.mark.heavy
 def test_a_question_that_hangs_does_not_delay_a_fence():
     guests = Guests()
     guests.answer("hangs")
@@ -245,6 +257,7 @@ def start_after_a_lie(meta, properties, then, **options):
     return guests.story.at
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("properties", "then", "options"),
     [
@@ -259,6 +272,7 @@ def test_the_waits_for_a_partitioned_node_count_from_the_full_deadtime(propertie
     assert asked["start"] == pytest.approx(usual["start"], abs=0.05)
 
 
+@pytest.mark.heavy
 def test_the_wait_for_the_watchdog_outlasts_the_restart_of_workers():
     guests = Guests(device(), "property stonith-watchdog-timeout=-1", watchdog="20000")
     guests.break_switch(SwitchFault("fails", "n3"))
@@ -270,6 +284,7 @@ def test_the_wait_for_the_watchdog_outlasts_the_restart_of_workers():
     assert guests.story.at["start"] > DEADTIME_S + 40
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(("answers", "questions"), [(["says on"], 1), (["says off", "says on"], 2), ([], 2)])
 def test_every_device_of_the_level_must_answer_off(answers, questions):
     guests = Guests(device("a"), device("b"), topology=level("a,b"))
@@ -308,6 +323,7 @@ def test_it_is_off_unless_set_and_follows_the_configuration():
         assert len(guests.story.questions) == questions and bool(guests.obstacles()) == bool(questions)
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("older", ["n2", "n3"])
 def test_a_node_that_does_not_announce_the_feature_turns_it_off(older):
     guests = Guests()
@@ -317,6 +333,7 @@ def test_a_node_that_does_not_announce_the_feature_turns_it_off(older):
     assert guests.lose("n3")["n3 dead"] > DEADTIME_S and guests.story.questions == []
 
 
+@pytest.mark.heavy
 def test_a_device_that_reports_a_running_node_as_off_is_no_longer_asked_about_it():
     guests = Guests()
     for _ in range(20):
@@ -328,6 +345,7 @@ def test_a_device_that_reports_a_running_node_as_off_is_no_longer_asked_about_it
     assert guests.story.at == {}
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(("extra_ms", "is_late"), [(6_000, False), (7_000, True)])
 def test_the_status_names_a_device_whose_answer_takes_too_long(extra_ms, is_late):
     guests = Guests()
@@ -340,6 +358,7 @@ def test_the_status_names_a_device_whose_answer_takes_too_long(extra_ms, is_late
     assert (guests.lose("n3")["n3 dead"] > DEADTIME_S) == is_late
 
 
+@pytest.mark.heavy
 def test_a_changed_device_must_pass_a_test_again_and_a_returning_node_is_tested_soon():
     guests = Guests()
     guests.lose("n3")

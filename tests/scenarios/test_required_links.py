@@ -14,6 +14,8 @@ from ha.sim.agents import Misbehaviour
 from ha.sim.cluster import Cluster
 from ha.sim.configuration import to_xml
 
+pytestmark = pytest.mark.heavy_repeats
+
 NODES = ["n1", "n2", "n3"]
 CONFIGURATION = [
     "primitive switch stonith:fence_switch",
@@ -69,6 +71,7 @@ def test_only_a_lasting_loss_on_some_nodes_moves_the_resource(monkeypatch, layer
     assert site.settle() == "n3"
 
 
+@pytest.mark.heavy
 def test_the_ban_of_a_failed_check_holds_no_resource_on_a_pulled_cable(monkeypatch):
     site = Site(monkeypatch, "heartbeat")
     for node in ("n2", "n3"):
@@ -82,6 +85,7 @@ def test_the_ban_of_a_failed_check_holds_no_resource_on_a_pulled_cable(monkeypat
     assert site.settle() == site.places()["proxy"][0] != "n1"
 
 
+@pytest.mark.heavy
 def test_the_reports_survive_restarts_and_end_with_the_key(monkeypatch):
     site = Site(monkeypatch, "heartbeat")
     for node in NODES:

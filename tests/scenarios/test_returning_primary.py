@@ -10,6 +10,8 @@ from ha.sim.configuration import to_xml
 from ha.sim.stack import make_world
 from ha.sim.world import Watcher
 
+pytestmark = pytest.mark.heavy_repeats
+
 CONFIGURATION = [
     "property stonith-enabled=true",
     "primitive switch stonith:fence_switch",

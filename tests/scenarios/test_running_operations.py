@@ -13,6 +13,8 @@ from ha.sim.cluster import Cluster
 from ha.sim.configuration import to_xml
 from ha.sim.stack import make_world
 
+pytestmark = pytest.mark.heavy_repeats
+
 NODES = ["n1", "n2", "n3"]
 NOW_S = 1_700_000_000
 HIDDEN = (

@@ -175,6 +175,7 @@ def test_the_same_holds_for_a_pair(world, fault):
     recover(cluster, fault, "n1")
 
 
+@pytest.mark.heavy_repeats
 @pytest.mark.parametrize("fault", ["partition", "failed stop"])
 def test_without_the_wait_the_service_runs_twice(fault, monkeypatch):
     monkeypatch.setattr(SbdExpiry, "limit_ms", lambda self, success: 0)
@@ -190,6 +191,7 @@ def test_a_fencing_succeeds_when_its_target_has_rebooted_and_rejoined_before_the
     assert [(each.ok, each.is_back) for each in answers if isinstance(each, Fenced)] == [(True, True)]
 
 
+@pytest.mark.heavy
 def test_a_fencing_fails_when_its_target_rejoins_without_a_reboot():
     cluster = Cluster(options="no-quorum-policy=freeze")
     cluster.lose_disk("n3")
@@ -198,6 +200,7 @@ def test_a_fencing_fails_when_its_target_rejoins_without_a_reboot():
     assert cluster.resets == []
 
 
+@pytest.mark.heavy
 def test_a_minority_cannot_fence_a_node_that_has_a_lease():
     cluster = Cluster()
     cluster.lose_disk("n3")

@@ -12,12 +12,28 @@ from ha.sim.scenario import Scenario, parse, printed
 from ha.sim.stack import make_world
 
 FILES = sorted(Path(__file__).parent.glob("*.txt"))
+SAMPLE = (
+    "agent-hangs-on-stop", "alerts", "cib-killed-after-write", "clock-jumps", "clone", "configuration-refused",
+    "corosync-cold-start", "corosync-partition", "corosync-qdevice", "corosync-two-nodes", "corosync-workers-killed",
+    "cut-off-node-unfenced", "dc-crmd-frozen", "dc-dies-as-a-promotion-ends", "dc-loss-fenced", "every-worker-killed",
+    "failure-counted-once", "fenced-by-hand", "fencing-disarmed", "frozen-after-a-migration", "group",
+    "ignored-quorum-no-grace", "leave-cut-short", "maintenance-mode", "majority-loses-power-and-status",
+    "membership-autojoin", "membership-node-loss", "membership-one-way-cut", "membership-split",
+    "membership-tie-register", "migration", "monitor-hangs", "news-while-a-group-starts", "node-loss-fenced",
+    "option-rule-expires", "pledged-and-changed-twice", "quorum-lost-and-regained", "refreshed-out-of-reach",
+    "remote-bundle", "remote-connection-host-lost", "remote-start", "rolling-upgrade", "service-dies", "shut-down",
+    "shutdown-lock-ends", "standby", "start", "start-failure", "stop-failure-fenced", "two-nodes-cut-with-delay",
+    "two-nodes-one-replaced", "two-nodes-power-loss", "two-nodes-tie", "watchdog-stops-in-time",
+    "whole-cluster-loses-power",
+)  # fmt: skip
+"""What `make test` runs: a plain case of each subject. The gate runs all files."""
 
 
 def test_there_are_scenarios() -> None:
     assert FILES
 
 
+@pytest.mark.heavy_repeats(*SAMPLE)
 @pytest.mark.parametrize("path", FILES, ids=lambda path: path.stem)
 def test_scenario(path: Path) -> None:
     text = path.read_text(encoding="utf-8")

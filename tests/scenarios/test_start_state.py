@@ -16,6 +16,8 @@ from ha.sim.host import Slowness
 from ha.sim.stack import make_world
 from ha.sim.world import Watcher
 
+pytestmark = pytest.mark.heavy_repeats
+
 NODES = ["n1", "n2", "n3"]
 RESOURCES = [
     "primitive switch stonith:fence_switch",
@@ -99,6 +101,7 @@ def test_a_fenced_node_comes_back_in_standby(site, monkeypatch, layer, is_dc_old
     assert (cluster.standby(), "n1" in cluster.starts.nodes) == ((["on"], []), False)
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(("state", "value"), [("online", "off"), ("default", "on"), ("typo", "on")])
 def test_only_online_ends_a_standby(site, state, value):
     cluster = site()
@@ -108,6 +111,7 @@ def test_only_online_ends_a_standby(site, state, value):
     assert (cluster.standby(), cluster.places()["web"] == ["n1"]) == (([value], []), state == "online")
 
 
+@pytest.mark.heavy
 def test_the_state_is_applied_once_for_each_start(site):
     cluster = site()
     cluster.set_standby("off")
@@ -123,6 +127,7 @@ def test_the_state_is_applied_once_for_each_start(site):
     assert cluster.standby() == (["on"], [])
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("properties", ["stonith-enabled=true", "stonith-enabled=false takeover-grace=0"])
 def test_the_node_gets_no_resource_when_the_whole_cluster_starts(site, properties):
     cluster = site(properties=properties)
@@ -132,6 +137,7 @@ def test_the_node_gets_no_resource_when_the_whole_cluster_starts(site, propertie
     assert (cluster.standby(), len(cluster.starts.nodes), "n1" in cluster.starts.nodes) == ((["on"], []), 1, False)
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(("layer", "policy"), [("heartbeat", "ignore"), ("corosync", "stop")])
 def test_without_quorum_the_standby_is_transient_until_it_can_be_stored(site, layer, policy):
     cluster = site(layer, f"stonith-enabled=false takeover-grace=0 no-quorum-policy={policy}")
@@ -146,6 +152,7 @@ def test_without_quorum_the_standby_is_transient_until_it_can_be_stored(site, la
     assert (cluster.standby(), len(cluster.starts.nodes), "n1" in cluster.starts.nodes) == ((["on"], []), 1, False)
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("state", ["standby", "online"])
 def test_a_node_without_quorum_can_shut_down(site, state):
     cluster = site()
@@ -157,6 +164,7 @@ def test_a_node_without_quorum_can_shut_down(site, state):
     assert not cluster.node("n1").processes
 
 
+@pytest.mark.heavy
 def test_a_new_node_joins_in_standby(site):
     cluster = site()
     cluster.power_off("n1")

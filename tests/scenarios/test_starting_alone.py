@@ -18,6 +18,8 @@ from ha.sim.world import Watcher
 from ha.stonith.model.execution import RunFenceAgent
 from ha.stonith.msg import ConfirmFenced, Fenced, FencingStatus, GetFencingStatus
 
+pytestmark = pytest.mark.heavy_repeats
+
 LAYERS = {"heartbeat": {}, "corosync": {"ground": "corosync"}}
 ARBITERS = {
     "register": {"tie_breaker": "register"},
@@ -140,6 +142,7 @@ def test_a_repaired_node_starts_nothing_beside_the_peer_that_has_gone_on_and_the
     assert pair.story.events == ["stop on n2", "start on n1"]
 
 
+@pytest.mark.heavy
 @in_each_pair
 def test_the_waiting_node_changes_nothing_and_survives_restarts_of_every_kind(layer):
     pair = Pair(layer)
@@ -193,6 +196,7 @@ def test_it_fences_a_peer_that_is_reported_as_off_and_leaves_it_off(layer):
     assert "batch-limit" in pair.query("n2").xml and pair.story.events == ["off n2", "start on n1"]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("kind", ["says on", "fails", "hangs"])
 def test_it_asks_again_until_the_device_answers_off(kind):
     pair = Pair("heartbeat", meta=DETECTS)
@@ -206,6 +210,7 @@ def test_it_asks_again_until_the_device_answers_off(kind):
     assert pair.story.events == ["off n2", "start on n1"]
 
 
+@pytest.mark.heavy
 @on_both_layers
 def test_the_answer_off_is_no_fencing(layer):
     pair = Pair(layer, meta=DETECTS)
@@ -218,6 +223,7 @@ def test_the_answer_off_is_no_fencing(layer):
     assert pair.places()["web"] == ["n1"] and not pair.node("n2").powered
 
 
+@pytest.mark.heavy
 def test_a_device_that_has_never_found_the_peer_on_is_not_asked():
     pair = Pair("heartbeat", meta=DETECTS)
     pair.power_off("n2")
@@ -227,6 +233,7 @@ def test_a_device_that_has_never_found_the_peer_on_is_not_asked():
     assert pair.is_waiting() and pair.story.questions == 0 and "has found the power on" in pair.missing_proof()["n2"]
 
 
+@pytest.mark.heavy
 def test_in_maintenance_mode_it_fences_nobody():
     pair = Pair("heartbeat", meta=DETECTS)
     pair.change("property maintenance-mode=true")
@@ -235,6 +242,7 @@ def test_in_maintenance_mode_it_fences_nobody():
     assert pair.is_waiting()
 
 
+@pytest.mark.heavy
 @on_both_layers
 def test_a_node_that_did_not_run_last_waits_although_its_peer_is_off(layer):
     pair = Pair(layer, meta=DETECTS)
@@ -244,6 +252,7 @@ def test_a_node_that_did_not_run_last_waits_although_its_peer_is_off(layer):
     assert pair.story.events == [] and not (pair.view("n2").quorate or pair.view("n2").needs_proof)
 
 
+@pytest.mark.heavy
 @on_both_layers
 def test_ignoring_quorum_it_fences_the_peer_before_it_starts(layer):
     pair = Pair(layer, "property no-quorum-policy=ignore")
@@ -251,6 +260,7 @@ def test_ignoring_quorum_it_fences_the_peer_before_it_starts(layer):
     assert pair.story.events == ["reboot n2", "start on n1"]
 
 
+@pytest.mark.heavy
 @in_each_pair
 def test_without_fencing_it_needs_no_proof(layer):
     pair = Pair(layer, "property stonith-enabled=false")
@@ -260,6 +270,7 @@ def test_without_fencing_it_needs_no_proof(layer):
     assert pair.view().quorate and pair.story.events == ["stop on n1", "start on n1"]
 
 
+@pytest.mark.heavy
 def test_without_fencing_corosync_still_waits_for_all_after_a_boot():
     pair = Pair("corosync", "property stonith-enabled=false")
     pair.boot_alone()
@@ -288,6 +299,7 @@ def test_an_option_lets_it_fence_and_a_peer_that_may_have_deleted_it_stays_off(l
     assert pair.view().quorate
 
 
+@pytest.mark.heavy
 def test_fence_absent_peer_also_fences_a_peer_on_which_only_corosync_runs():
     pair = Pair("device", "property fence-absent-peer=true")
     pair.stop("n1")
@@ -296,6 +308,7 @@ def test_fence_absent_peer_also_fences_a_peer_on_which_only_corosync_runs():
     assert pair.story.events == ["stop on n1", "reboot n2", "start on n1"]
 
 
+@pytest.mark.heavy
 def test_it_does_not_count_on_the_watchdog_of_a_peer_that_may_have_quorum():
     pair = Pair("register", "property fence-absent-peer=true stonith-watchdog-timeout=-1", watchdog="15000")
     pair.bring_up("n2")
@@ -311,6 +324,7 @@ def test_it_does_not_count_on_the_watchdog_of_a_peer_that_may_have_quorum():
     assert pair.is_waiting()
 
 
+@pytest.mark.heavy
 def test_its_watchdog_spares_a_waiting_node_that_has_left_a_service_running():
     pair = Pair("register", "property stonith-watchdog-timeout=-1", watchdog="15000")
     pair.change("property maintenance-mode=true")
@@ -321,6 +335,7 @@ def test_its_watchdog_spares_a_waiting_node_that_has_left_a_service_running():
     assert pair.is_waiting() and pair.places()["web"] == ["n1"]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("has_waited", [False, True])
 def test_ignoring_quorum_a_node_that_finds_itself_deleted_neither_starts_nor_fences(has_waited):
     pair = Pair("register", "property no-quorum-policy=ignore")
@@ -341,6 +356,7 @@ def test_ignoring_quorum_a_node_that_finds_itself_deleted_neither_starts_nor_fen
     assert pair.story.events == ["stop on n2", "start on n1"]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("layer", ["register", "device"])
 def test_ignoring_quorum_a_node_that_ran_without_the_arbiter_fences_again_after_a_boot(layer):
     pair = Pair(layer, "property no-quorum-policy=ignore")

@@ -14,6 +14,8 @@ from ha.sim.verdicts import Verdicts
 from ha.stonith.msg import ConfirmFenced, Fenced, FencingStatus, GetFencingStatus, SelfFencers
 from tests.sim.planted import Plant, Planted
 
+pytestmark = pytest.mark.heavy  # `make test` has watchdog-stops-in-time.txt
+
 NODES = ("n1", "n2", "n3")
 WAIT_S = 25
 """Longer than the peers wait for a watchdog."""

@@ -16,6 +16,8 @@ from ha.sim.stack import make_world
 from ha.sim.world import Watcher
 from ha.stonith.msg import ConfirmFenced, Fenced
 
+pytestmark = pytest.mark.heavy_repeats
+
 SWITCH = "primitive switch stonith:fence_switch"
 DISK = "primitive disk stonith:fence_switch meta provides=unfencing"
 NO_FENCING = "property stonith-enabled=false"
@@ -113,6 +115,7 @@ def test_each_half_keeps_and_restarts_only_its_own_resources(layer, fencing):
     assert pair.state("n2").waits == ()
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("policy", ["demote", "freeze", "suicide"])
 def test_the_policy_does_not_apply_and_a_healed_split_restarts_nothing(policy):
     pair = Pair(SWITCH, f"property no-quorum-policy={policy}", *service("a", "n2"), *database("n2"))
@@ -124,6 +127,7 @@ def test_the_policy_does_not_apply_and_a_healed_split_restarts_nothing(policy):
     assert not pair.cib("n1").xpath("status/node_state[@peer-fence-result != '']")
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("layer", LAYERS)
 @pytest.mark.parametrize("agent_s", [8, 30])
 def test_a_split_that_heals_before_a_slow_fencing_succeeds_ends_on_the_survivor(layer, agent_s):
@@ -161,6 +165,7 @@ def test_only_the_half_that_had_the_promoted_instance_promotes_again(fencing):
     assert [call for call in pair.calls[2:] if "demote" not in call] == ["stop db n2", "start db n2", "promote db n2"]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "constraint", ["order o theirs ours", "colocation c -inf: ours theirs", "order o dbs ours first-action=promote"]
 )
@@ -195,6 +200,7 @@ def test_a_failed_stop_fences_the_survivor_only_after_its_peer():
     assert "b" not in pair.places()
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("fencing", [SWITCH, NO_FENCING])
 def test_a_survivor_can_shut_down(fencing):
     pair = Pair(fencing, *service("a", "n1"), *service("b", "n2"), *database("n1"), "order o dbs a", "order p a b")
@@ -205,6 +211,7 @@ def test_a_survivor_can_shut_down(fencing):
     assert not pair.node("n1").processes
 
 
+@pytest.mark.heavy
 def test_a_shutdown_waits_for_the_first_attempt_to_fence():
     pair = Pair(SWITCH, *service("a", "n1"), *service("b", "n2"))
     pair.break_switch(SwitchFault("slow", extra_ms=10_000))
@@ -264,12 +271,14 @@ def test_the_loser_of_a_tie_breaker_stops(fencing):
     assert pair.calls == ["stop a n2"]
 
 
+@pytest.mark.heavy
 def test_a_storage_fence_for_the_peer_alone_does_not_matter():
     pair = Pair(SWITCH, DISK, "fencing_topology n1: disk", "fencing_topology n2: switch", *service("a", "n2"))
     pair.split()
     assert pair.calls == []
 
 
+@pytest.mark.heavy
 def test_without_fencing_the_policy_ignore_takes_over_and_reports_quorum():
     pair = Pair(NO_FENCING, "property no-quorum-policy=ignore", *service("a", "n1"))
     pair.power_off("n1")
@@ -279,6 +288,7 @@ def test_without_fencing_the_policy_ignore_takes_over_and_reports_quorum():
     assert not has_quorum(pair.cib("n2"))
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("layer", LAYERS)
 @pytest.mark.parametrize("fencing", [SWITCH, NO_FENCING])
 def test_restarted_workers_of_a_survivor_stop_nothing(layer, fencing):
@@ -292,6 +302,7 @@ def test_restarted_workers_of_a_survivor_stop_nothing(layer, fencing):
     assert pair.calls == ["stop a n2", "start a n2"]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("host", ["n1", "n2"])
 def test_only_the_half_with_the_connection_restarts_a_resource_on_a_remote_node(host):
     connection = ["primitive r1 ocf:pacemaker:remote op monitor interval=1s", f"location r1-l r1 50: {host}"]
@@ -302,6 +313,7 @@ def test_only_the_half_with_the_connection_restarts_a_resource_on_a_remote_node(
     assert pair.calls == ["stop a r1", "start a r1"]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("host", ["n1", "n2"])
 def test_a_guest_and_its_resources_are_restarted_on_their_own_half(host):
     pair = Pair(SWITCH, *service("vm", host, "meta remote-node=g1"), *service("a", "g1"), guest=("g1", "vm"))
@@ -328,11 +340,13 @@ def test_the_node_that_was_not_the_dc_waits_for_at_most_eight_seconds(deadtime, 
     assert seconds_until_off(pair, "n1") == delay
 
 
+@pytest.mark.heavy
 def test_the_former_dc_leaves_out_the_random_delay():
     pair = Pair(f"{SWITCH} params pcmk_delay_base=3s pcmk_delay_max=50s", *service("a", "n1"), deadtime="15")
     assert seconds_until_off(pair, "n2") == 3
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("delay", ["pcmk_delay_base=5s", "delay=5"])
 def test_no_race_delay_is_added_where_the_fixed_delays_differ(delay):
     devices = [

@@ -7,6 +7,8 @@ from ha.sim.worker_faults import reload
 from ha.stonith.msg import FencingStatus, GetFencingStatus
 from tests.scenarios.test_survivor import LAYERS, SWITCH, Pair, service
 
+pytestmark = pytest.mark.heavy  # `make test` has test_survivor.py
+
 on_both_layers = pytest.mark.parametrize("layer", LAYERS)
 
 

@@ -17,6 +17,8 @@ from ha.sim.programs import Program
 from ha.sim.stack import make_world
 from ha.stonith.msg import ConfirmFenced
 
+pytestmark = pytest.mark.heavy  # `make test` has test_survivor.py, and the unit tests of held changes
+
 NODES = ["n1", "n2"]
 SWITCH = "primitive switch stonith:fence_switch"
 FENCED = "stonith-enabled=true stonith-timeout=10min"
@@ -90,7 +92,7 @@ def slow(seconds):
     return SwitchFault("slow", extra_ms=seconds * 1000)
 
 
-@pytest.fixture(params=["heartbeat", pytest.param("corosync", marks=pytest.mark.heavy)])
+@pytest.fixture(params=["heartbeat", "corosync"])
 def layer(request):
     return request.param
 

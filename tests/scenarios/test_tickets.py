@@ -18,6 +18,8 @@ from ha.sim.power import SwitchFault
 from ha.sim.stack import make_world
 from ha.sim.world import Watcher
 
+pytestmark = pytest.mark.heavy_repeats
+
 RESOURCES = [
     "primitive switch stonith:fence_switch",
     "primitive web ocf:heartbeat:Dummy op monitor interval=10s",
@@ -112,6 +114,7 @@ def test_a_site_that_has_lost_power_starts_nothing_until_the_next_grant(layer, c
     assert site.places()["web"] == ["n1"]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("policy", ["stop", "ignore"])
 def test_nodes_that_boot_one_by_one_and_restart_their_cib_forget_the_ticket(layer, policy):
     site = Site(layer, properties=f"no-quorum-policy={policy} stonith-enabled=false")
@@ -134,6 +137,7 @@ def test_a_rolling_reboot_keeps_the_ticket(layer):
     assert site.places()["web"] == ["n1"] and site.state_on("n3")["owner"] == "7"
 
 
+@pytest.mark.heavy
 def test_restarts_of_all_workers_and_of_all_nodes_without_a_boot_keep_the_ticket(layer):
     site = Site(layer)
     for node in site.names:
@@ -150,6 +154,7 @@ def test_restarts_of_all_workers_and_of_all_nodes_without_a_boot_keep_the_ticket
     assert site.places()["web"] == ["n1"]
 
 
+@pytest.mark.heavy
 def test_one_node_that_stays_up_keeps_the_ticket_although_another_has_booted_alone(layer):
     site = Site(layer, properties="no-quorum-policy=freeze")
     site.isolate("n3")
@@ -161,6 +166,7 @@ def test_one_node_that_stays_up_keeps_the_ticket_although_another_has_booted_alo
     assert site.starts.count == 0 and site.places()["web"] == ["n1"] and site.state_on("n3")["granted"] == "true"
 
 
+@pytest.mark.heavy
 def test_a_node_that_returns_late_does_not_bring_a_forgotten_ticket_back(layer):
     site = Site(layer)
     site.shut_down("n3")
@@ -193,6 +199,7 @@ def test_a_frozen_node_stops_the_service_and_the_merge_keeps_it_stopped(layer, c
     assert site.places()["web"] == ["n1"]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(("withdrawal", "undoing"), [(REVOKE, "--grant --force"), ("--standby", "--activate")])
 def test_a_later_grant_or_activation_in_the_majority_prevails_even_if_it_changes_nothing_there(
     layer, withdrawal, undoing
@@ -207,6 +214,7 @@ def test_a_later_grant_or_activation_in_the_majority_prevails_even_if_it_changes
     assert site.starts.count == 0 and site.places()["web"] == ["n1"]
 
 
+@pytest.mark.heavy
 def test_an_earlier_grant_and_a_later_attribute_in_the_majority_do_not_undo_a_revocation(layer):
     site = Site(layer)
     site.isolate("n3")
@@ -220,6 +228,7 @@ def test_an_earlier_grant_and_a_later_attribute_in_the_majority_do_not_undo_a_re
     assert "web" not in site.places() and site.state_on("n1")["colour"] == "red"
 
 
+@pytest.mark.heavy
 def test_a_revocation_survives_a_wrong_clock_and_a_power_cut_of_its_node(layer):
     site = Site(layer)
     site.node("n3").set_clock(-3_600_000)
@@ -234,6 +243,7 @@ def test_a_revocation_survives_a_wrong_clock_and_a_power_cut_of_its_node(layer):
     assert "web" not in site.places()
 
 
+@pytest.mark.heavy
 def test_a_revocation_waits_for_the_next_dc_of_a_partition_without_quorum(layer):
     site = Site(layer, 5, "no-quorum-policy=freeze")
     site.break_switch(SwitchFault("fails"))

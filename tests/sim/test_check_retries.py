@@ -18,6 +18,8 @@ from ha.sim.clock import EPOCH_MS
 from ha.sim.configuration import to_xml
 from tests.sim.test_node_reports import NODES, cluster_with
 
+pytestmark = pytest.mark.heavy_repeats
+
 REPEAT = pytest.mark.release
 """Simulated minutes are expensive. The gate has one case of each rule, on the built-in cluster layer."""
 START_S = 2
@@ -79,6 +81,7 @@ class Outage:
         return self.cluster.state("n1").dc
 
 
+@pytest.mark.heavy
 def test_the_pauses_grow_to_their_limit_and_end_when_the_check_passes():
     outage = Outage([web(), *ONLY_N2]).run(78)
     assert outage.pauses_s() == pytest.approx([10, 20, 30], abs=1.5)
@@ -86,6 +89,7 @@ def test_the_pauses_grow_to_their_limit_and_end_when_the_check_passes():
     assert outage.cib().xpath("//nvpair[starts-with(@name, 'fail-count-')]/@name") == ["fail-count-web#monitor_1000"]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("layer", ["heartbeat", pytest.param("corosync", marks=REPEAT)])
 def test_every_node_is_tried_before_a_pause_and_after_it(layer):
     outage = Outage([web(), HOME], layer=layer).run(30)
@@ -113,6 +117,7 @@ def test_a_ban_stays_while_another_node_runs_the_resource_and_does_not_prevent_a
     assert outage.run(5).where() == ["n2"]
 
 
+@pytest.mark.heavy
 def test_a_new_dc_continues_the_pauses():
     outage = Outage([web(), *ONLY_N2]).run(20)
     assert outage.dc() == "n1"
@@ -120,6 +125,7 @@ def test_a_new_dc_continues_the_pauses():
     assert outage.run(22).pauses_s() == pytest.approx([10, 20], abs=1.5)
 
 
+@pytest.mark.heavy
 def test_a_lift_that_attrd_has_not_received_is_repeated_by_the_next_dc():
     outage = Outage([web(), *ONLY_N2]).run(8).end()
     world, due_s = outage.cluster.world, judge(outage.view(), Observations()).resources[0].retry_at_s
@@ -131,6 +137,7 @@ def test_a_lift_that_attrd_has_not_received_is_repeated_by_the_next_dc():
     assert outage.run(10).where() == ["n2"]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("lines", [
     [web("migration-threshold=1")], [web("migration-threshold=3"), "property start-failure-is-fatal=false"],
     *(pytest.param([line], marks=REPEAT) for line in (
@@ -143,6 +150,7 @@ def test_other_settings_do_not_prevent_the_recovery(lines):
     assert outage.end().run(22).where() == ["n2"]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("line", [
     web(start="on-fail=stop"), web(start="on-fail=block"), web("migration-threshold=1", monitor="on-fail=stop"),
 ])  # fmt: skip
@@ -152,18 +160,21 @@ def test_an_explicit_on_fail_holds(line):
     assert not any(each.running for each in judge(outage.view(), Observations()).resources)
 
 
+@pytest.mark.heavy
 def test_other_bans_stay():
     outage = Outage([web(), HOME, "location cli-ban-web-on-n1 web -INFINITY: n1"], nodes=["n2"])
     outage.cluster.misbehave(Misbehaviour("fails", "web", "start", "n3", count=1))
     assert set(outage.run(45).tried()) == {"n2"} and outage.where() == []
 
 
+@pytest.mark.heavy
 def test_the_agents_own_failures_still_count():
     outage = Outage([web("migration-threshold=2"), *ONLY_N2], nodes=[])
     outage.cluster.misbehave(Misbehaviour("fails", "web", "monitor", count=2))
     assert outage.run(15).where() == []
 
 
+@pytest.mark.heavy
 def test_the_ban_of_a_failed_stop_stays():
     outage = Outage([web(), *ONLY_N2]).run(4)
     outage.cluster.misbehave(Misbehaviour("fails", "web", "stop", count=1))
@@ -172,6 +183,7 @@ def test_the_ban_of_a_failed_stop_stays():
     assert (outage.tried(), counts) == (["n2"], ["INFINITY", "INFINITY"])
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(("pause", "resume"), [
     ("property maintenance-mode=true", "property maintenance-mode=false"),
     (web("target-role=Stopped"), web("target-role=Started")), (web("is-managed=false"), web("is-managed=true")),
@@ -184,6 +196,7 @@ def test_no_ban_is_lifted_while_the_operator_holds_the_resource(pause, resume):
     assert outage.run(3).where() == ["n2"]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "binding", ["group g db web last", pytest.param("colocation c INFINITY: web db", marks=REPEAT)]
 )
@@ -196,6 +209,7 @@ def test_a_resource_that_has_to_follow_is_moved_less_and_less_often(binding):
     assert outage.where() == outage.where("db") != [] != outage.where("last")
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("clone", [
     "clone c web meta promotable=true notify=true",
     *(pytest.param(line, marks=REPEAT) for line in ("clone c web", "clone c web meta globally-unique=true")),

@@ -89,11 +89,13 @@ def test_a_dead_stack_is_fenced_sooner_than_a_dead_machine() -> None:
     assert ordered_ms < confirmed_ms <= started_ms
 
 
+@pytest.mark.heavy
 def test_a_fixed_deadtime_is_not_shortened() -> None:
     ordered_ms, *_ = failover_ms(serving(FIXED), stack_dies, *FENCING)
     assert ordered_ms >= DEADTIME_MS
 
 
+@pytest.mark.heavy
 def test_without_fencing_the_grace_is_kept_if_a_firewall_fakes_a_closed_port() -> None:
     """It is declared dead at the minimum deadtime, notices the partition only at deadtime, and still stops in time."""
 
@@ -107,6 +109,7 @@ def test_without_fencing_the_grace_is_kept_if_a_firewall_fakes_a_closed_port() -
     assert LEAST_MS <= dead_ms < SOON_MS < stopped_ms < LEAST_MS + 30_000 <= started_ms
 
 
+@pytest.mark.heavy
 def test_a_heartbeat_restart_does_not_disturb_the_cluster() -> None:
     cluster = serving(ADAPTIVE)
     world, ears, lines = cluster.world, Ears(cluster), len(cluster.world.trace)

@@ -94,6 +94,7 @@ def test_a_crash_between_any_two_effects_of_a_join(worker: str, effects: int) ->
     assert {node for node, _ in views.views[newest.pop()].members} == set(NODES)
 
 
+@pytest.mark.heavy
 def test_a_flapping_node_causes_no_message_storm() -> None:
     """The node keeps leaving and joining, and every node forwards its connectivity reports."""
     names = [*NODES, "n4", "n5", "n6"]

@@ -21,6 +21,8 @@ from ha.sim.world import Violation, Watcher
 from tests.sim.planted import Plant
 from tests.sim.planted_disks import DISK_PLANTS, CcmTrustsItsViewNumbers, CcmTrustsMemory
 
+pytestmark = pytest.mark.heavy_repeats
+
 on_both_layers = pytest.mark.parametrize("layer", ["heartbeat", "corosync"])
 with_each_fault = pytest.mark.parametrize("fault", ["read-only", "no space", "hangs"])
 
@@ -118,6 +120,7 @@ def test_a_lost_node_is_recovered_while_every_disk_fails(layer, fault, nodes):
     assert site.change("n1") == "committed" and len(site.events) == 1
 
 
+@pytest.mark.heavy
 @on_both_layers
 @pytest.mark.parametrize("stalled", ["n2", "n3"])
 def test_a_stall_during_a_failover_restarts_nothing(layer, stalled):
@@ -139,6 +142,7 @@ def test_a_change_that_cannot_be_stored_does_not_hold_up_a_recovery():
     assert site.events == ["stop on n3", "start on n3"]
 
 
+@pytest.mark.heavy
 @on_both_layers
 def test_the_peer_rejoins_a_node_whose_disk_had_failed_before_it_was_alone(layer):
     site = Site(layer, 2)
@@ -158,6 +162,7 @@ def meet_last_man_with_failed_disk(layer, bug=None, **options):
     return site
 
 
+@pytest.mark.heavy
 @on_both_layers
 def test_the_peer_waits_until_the_last_man_standing_can_write(layer):
     site = meet_last_man_with_failed_disk(layer)
@@ -170,6 +175,7 @@ def test_the_peer_waits_until_the_last_man_standing_can_write(layer):
     assert len(site.view("n1").members) == 2 and site.events == []
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("layer", "arbiter"), [("heartbeat", {"tie_breaker": "register"}), ("corosync", {"qdevice": "yes"})]
 )
@@ -187,6 +193,7 @@ def test_a_last_man_that_admitted_its_peer_anyway_would_start_without_a_change(l
         site.run(15)
 
 
+@pytest.mark.heavy
 @on_both_layers
 @pytest.mark.parametrize("bug", [None, CcmTrustsItsViewNumbers])
 def test_a_cluster_starts_although_ccm_has_lost_its_latest_views(layer, bug):
@@ -216,6 +223,7 @@ def test_the_node_list_changes_only_when_every_member_has_it_on_disk():
     assert site.events == []
 
 
+@pytest.mark.heavy
 @on_both_layers
 def test_a_change_that_a_wiped_and_a_stale_node_lack_is_saved_as_newer(layer):
     site = Site(layer)
@@ -243,6 +251,7 @@ def fail_disks(layer, count, bug=None):
     return named
 
 
+@pytest.mark.heavy
 @on_both_layers
 def test_random_disk_faults_are_named_and_stop_nothing(layer):
     assert fail_disks(layer, 5).checks

@@ -30,6 +30,7 @@ class GamblingStonith(Misinformed):
     worker, kind, changes = "stonithd", FenceNode, (("wins_race", False),)
 
 
+@pytest.mark.heavy_repeats("34-heartbeat", "34-corosync")
 @pytest.mark.parametrize("layer", ["heartbeat", "corosync"])
 @pytest.mark.parametrize("split", SPLITS, ids=lambda split: str(split.seed))
 def test_only_one_node_is_fenced(split, layer):

@@ -39,6 +39,7 @@ def boot(nodes, *, absent=0, step_us=0, **options):
     return cluster, traffic.counts
 
 
+@pytest.mark.heavy
 def test_a_booting_node_causes_no_broadcasts_from_the_others():
     per_pair = {nodes: boot(nodes, layers="ground")[1]["status"] / (nodes * (nodes - 1)) for nodes in (9, 16)}
     assert per_pair[16] <= per_pair[9] + 0.5

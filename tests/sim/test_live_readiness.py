@@ -8,7 +8,7 @@ from ha.sim.stack import MEDIA, make_world
 from ha.sim.verdicts import Verdicts
 
 NODES = ["n1", "n2", "n3"]
-pytestmark = pytest.mark.parametrize("layer", ["heartbeat", "corosync"])
+pytestmark = [pytest.mark.heavy_repeats, pytest.mark.parametrize("layer", ["heartbeat", "corosync"])]
 
 
 def on_two_networks(layer):

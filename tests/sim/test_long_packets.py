@@ -14,6 +14,8 @@ from ha.sim.path_faults import limit_paths
 from tests.sim.recovering import dc_of, recovery_ms, running_cluster
 from tests.sim.toys import pulse, pulse_stack, started
 
+pytestmark = pytest.mark.heavy_repeats
+
 SHORTER, LONG_AGAIN = "the path drops long packets", "the path passes long packets again"
 
 

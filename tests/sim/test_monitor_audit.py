@@ -13,6 +13,8 @@ from ha.sim.configuration import to_xml
 from tests.sim.planted import Planted
 from tests.sim.test_node_reports import WEB, EarlierRelease, cluster_with
 
+pytestmark = pytest.mark.heavy_repeats
+
 REPAIR_MS = INTERVAL_MS + 1_000
 REMOTE = ["primitive r1 ocf:pacemaker:remote op monitor interval=30s", "location r r1 100: n2", WEB[0]]
 
@@ -55,6 +57,7 @@ def test_a_monitor_lost_with_an_unreadable_record_is_started_again(node, layer):
     assert cluster.places() == {"web": [node]}
 
 
+@pytest.mark.heavy
 def test_a_promoted_instance_keeps_its_role():
     cluster = cluster_with([
         "primitive db ocf:pacemaker:Stateful op monitor interval=10s role=Promoted",
@@ -67,6 +70,7 @@ def test_a_promoted_instance_keeps_its_role():
     assert (len(repairs(cluster)), actions(cluster)) == (1, before)
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(("on_fail", "failing_runs"), [("ignore", None), ("block", 1)])
 def test_a_monitor_that_has_failed_is_started_again_without_a_recovery(on_fail, failing_runs):
     cluster = cluster_with([f"{WEB[0]} on-fail={on_fail}", WEB[1]])
@@ -79,6 +83,7 @@ def test_a_monitor_that_has_failed_is_started_again_without_a_recovery(on_fail, 
     assert (len(repairs(cluster)), actions(cluster)) == (1, before)
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("lost", [("web", 10_000, "r1"), ("r1", 30_000)])
 def test_the_monitors_of_a_remote_node_are_started_again(lost):
     cluster = cluster_with([*REMOTE, "location home web 100: r1"])
@@ -92,6 +97,7 @@ def test_the_monitors_of_a_remote_node_are_started_again(lost):
     assert (len(repairs(cluster)), actions(cluster)) == (1, before)
 
 
+@pytest.mark.heavy
 def test_nothing_is_repaired_after_a_recovery_or_in_maintenance():
     cluster = cluster_with(WEB)
     cluster.node("n2").agents.break_resource("web")
@@ -102,6 +108,7 @@ def test_nothing_is_repaired_after_a_recovery_or_in_maintenance():
     assert repairs(cluster) == []
 
 
+@pytest.mark.heavy
 def test_a_monitor_lost_just_before_maintenance_stays_off_until_its_end():
     cluster = cluster_with(WEB)
     lose(cluster, "n2", "web", 10_000)
@@ -112,6 +119,7 @@ def test_a_monitor_lost_just_before_maintenance_stays_off_until_its_end():
     assert is_monitored(cluster, "n2")
 
 
+@pytest.mark.heavy
 def test_a_stop_that_outlasts_its_transition_is_left_alone():
     cluster = cluster_with([f"{WEB[0]} op stop timeout=100s", WEB[1]])
     cluster.misbehave(Misbehaviour("slow", "web", "stop", extra_ms=60_000))
@@ -123,6 +131,7 @@ def test_a_stop_that_outlasts_its_transition_is_left_alone():
     assert repairs(cluster) == []
 
 
+@pytest.mark.heavy
 def test_the_monitor_of_an_unmanaged_resource_is_started_again():
     cluster = cluster_with(WEB)
     cluster.configure("n1", to_xml(["rsc_defaults is-managed=false"]))
@@ -158,6 +167,7 @@ def test_an_account_from_before_a_transition_is_discarded():
     assert (lrmd.machine.held, repairs(cluster)) == ((), [])
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("bug", [LateAccounts, EarlierRelease])
 def test_a_node_without_an_account_is_left_alone(bug):
     cluster = cluster_with(WEB, bug)
@@ -166,6 +176,7 @@ def test_a_node_without_an_account_is_left_alone(bug):
     assert repairs(cluster) == []
 
 
+@pytest.mark.heavy
 def test_frequent_transitions_do_not_prevent_the_repair():
     cluster = cluster_with([*WEB, "primitive other ocf:heartbeat:Dummy"])
     lose(cluster, "n2", "web", 10_000)

@@ -52,6 +52,7 @@ class Group(Watcher):
             program.send(ClearNode(node=word))
 
 
+@pytest.mark.heavy
 def test_all_receive_everything_in_order_beyond_the_window_and_then_go_idle() -> None:
     group, words = Group(), [str(number) for number in range(2 * WINDOW + 5)]
     group.world.network.quality.loss = 0.1
@@ -113,6 +114,7 @@ def test_messages_lost_in_a_receivers_worker_crash_are_resent(worker: str) -> No
     assert [word for word in group.heard["n3"] if word != "view of 4"] == ["before", "lost", "after"]
 
 
+@pytest.mark.heavy
 def test_a_flood_is_dropped_and_logged_once(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(multicast_queue, "MAX_WAITING", 10)
     group, words = Group(), [str(number) for number in range(WINDOW + 50)]
@@ -146,6 +148,7 @@ class OlderN3(Planted):
         return event
 
 
+@pytest.mark.heavy
 def test_a_member_of_an_older_release_receives_multicasts_too() -> None:
     group = Group(wrap=lambda node, worker, machine: OlderN3(machine, node) if worker == "ccm" else machine)
     words = [str(number) for number in range(WINDOW + 5)]

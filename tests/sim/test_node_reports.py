@@ -17,6 +17,8 @@ from ha.sim.remote.hosts import add_remote_host
 from ha.sim.stack import make_world
 from tests.sim.planted import Planted
 
+pytestmark = pytest.mark.heavy_repeats
+
 NODES = ["n1", "n2", "n3"]
 WEB = ["primitive web ocf:heartbeat:Dummy op monitor interval=10s timeout=4s", "location home web 100: n2"]
 
@@ -104,6 +106,7 @@ def test_a_monitor_that_does_not_run_becomes_overdue():
     assert ask(cluster, "n2").report.recurring[0].is_overdue
 
 
+@pytest.mark.heavy
 def test_a_restarted_lrmd_claims_no_run_and_is_not_overdue():
     cluster = cluster_with(["primitive web ocf:heartbeat:Dummy op monitor interval=1h", WEB[1]])
     cluster.kill("n2", "lrmd")
@@ -112,6 +115,7 @@ def test_a_restarted_lrmd_claims_no_run_and_is_not_overdue():
     assert (line.last_run_ms, line.is_overdue) == (None, False)
 
 
+@pytest.mark.heavy
 def test_fence_devices_connections_and_remote_nodes_are_included():
     cluster = cluster_with([
         "primitive fence stonith:fence_switch op monitor interval=60s", "location f fence 100: n2",
@@ -164,6 +168,7 @@ class EarlierRelease(Planted):
         return event
 
 
+@pytest.mark.heavy
 def test_an_earlier_release_answers_at_once_without_a_report():
     found = ask(cluster_with(WEB, EarlierRelease), "n2")
     assert (found.gap, found.release, found.report) == ("earlier release", "0.2.0", None)
@@ -175,6 +180,7 @@ def test_without_the_own_crmd_nothing_is_claimed_about_the_others():
     assert [each.gap for each in found.values()] == ["crmd down", "not asked"]
 
 
+@pytest.mark.heavy
 def test_the_dc_forgets_the_restarts_of_a_deleted_resource():
     lines = ["primitive web ocf:heartbeat:Dummy op monitor interval=1s", WEB[1]]
     cluster = cluster_with(lines)

@@ -16,6 +16,8 @@ from ha.sim.scenario import Scenario
 from ha.sim.stack import make_world
 from ha.stonith.msg import FenceHistory, GetFenceHistory
 
+pytestmark = pytest.mark.heavy_repeats
+
 FENCING = "  primitive fence stonith:fence_switch"
 NO_FENCING = "  property stonith-enabled=false takeover-grace=6s"
 MOVE = "configure\n  location away web 1000: n3\n"
@@ -103,6 +105,7 @@ def test_the_loss_of_a_node_includes_its_detection(home, options, accuracy):
     assert (outage.accuracy, long_parts(outage)) == (accuracy, {"detection": 1, "fencing": 3, "starting": 2})
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("skew_s", [-5, 5])
 def test_the_clock_of_another_node_does_not_change_the_duration(skew_s):
     cluster = LoggedCluster("n2")
@@ -110,6 +113,7 @@ def test_the_clock_of_another_node_does_not_change_the_duration(skew_s):
     cluster.assert_outage_since(cluster.break_by("power off n2"), KEEPALIVE_MS)
 
 
+@pytest.mark.heavy
 def test_a_dc_that_is_fenced_for_a_failed_stop_counts_from_that_stop():
     cluster = LoggedCluster("n1")
     began_ms = cluster.break_by("agent web hangs on stop on n1\n" + MOVE)
@@ -132,18 +136,21 @@ def test_a_failed_monitor_counts_from_the_last_one_that_succeeded():
     assert long_parts(cluster.assert_outage_since(outage.begins_ms)) == {"detection": 10, "starting": 2}
 
 
+@pytest.mark.heavy
 def test_a_move_whose_start_fails_counts_from_its_stop():
     cluster = LoggedCluster("n2")
     began_ms = cluster.break_by("repair\nagent web takes 3 s longer to stop\nagent web hangs on start on n3\n" + MOVE)
     assert long_parts(cluster.assert_outage_since(began_ms)) == {"stopping": 6, "starting": 20}
 
 
+@pytest.mark.heavy
 def test_the_takeover_grace_is_a_wait():
     cluster = LoggedCluster("n2", fencing=NO_FENCING)
     outage = cluster.assert_outage_since(cluster.break_by("cut n1 n2\ncut n2 n3"), KEEPALIVE_MS)
     assert long_parts(outage) == {"detection": 1, "waiting": 6, "starting": 2}
 
 
+@pytest.mark.heavy
 def test_an_outage_has_no_duration_until_the_service_runs_again():
     cluster = LoggedCluster("n2")
     began_ms = cluster.break_by("repair\nagent web fails on start\npower off n2")
@@ -152,6 +159,7 @@ def test_an_outage_has_no_duration_until_the_service_runs_again():
     assert long_parts(cluster.assert_outage_since(began_ms, KEEPALIVE_MS))["waiting"] > 50
 
 
+@pytest.mark.heavy
 def test_the_loss_of_an_empty_node_is_no_outage_of_a_service():
     cluster = LoggedCluster("n1")
     cluster.run("configure\n  location power fence inf: n1\nrun until idle")

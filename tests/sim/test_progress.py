@@ -18,6 +18,8 @@ from ha.sim.verdicts import Verdicts
 from tests.sim.planted import Planted
 from tests.sim.recovering import SERVICE, dc_of, is_running, recovery_ms, running_cluster
 
+pytestmark = pytest.mark.heavy_repeats
+
 PATIENCE_MS = patience_ms(1_000)
 SLACK_MS = 7_000
 """The monitor's interval, the wait for attrd, and the simulated fence device."""
@@ -116,6 +118,7 @@ def test_a_worker_that_restarts_again_and_again_does_not_prevent_a_recovery(role
     assert set(fenced(cluster)) <= {victim}
 
 
+@pytest.mark.heavy
 def test_a_dc_whose_crmd_keeps_restarting_is_passed_over() -> None:
     cluster, home = running_cluster(2)
     dc = dc_of(cluster)
@@ -152,6 +155,7 @@ def test_a_change_without_the_lagging_member_survives_the_loss_of_the_dc() -> No
     assert 'value="kept"' in cluster.query(victim).xml
 
 
+@pytest.mark.heavy
 def test_a_new_primary_fetches_the_cib_from_another_member_if_the_first_does_not_send_it() -> None:
     def wrap(node: str, worker: str, machine: Machine) -> Machine:
         return IgnoresFetch(machine, node) if (node, worker) == ("n2", "cib") else machine
@@ -168,6 +172,7 @@ def test_a_new_primary_fetches_the_cib_from_another_member_if_the_first_does_not
     assert 'value="kept"' in cluster.query("n1").xml
 
 
+@pytest.mark.heavy
 def test_without_fencing_a_lagging_member_is_not_expected_to_stop_what_it_knows_as_unmanaged() -> None:
     cluster, home = running_cluster(3, fencing=False)
     dc, line = dc_of(cluster), f"primitive {SERVICE} ocf:heartbeat:Dummy meta is-managed="
@@ -183,6 +188,7 @@ def test_without_fencing_a_lagging_member_is_not_expected_to_stop_what_it_knows_
     assert cluster.places()[SERVICE] == [home]
 
 
+@pytest.mark.heavy
 def test_a_pair_acknowledges_nothing_alone_and_fences_nobody_for_a_mere_change() -> None:
     cluster, home = running_cluster(2)
     dc = dc_of(cluster)
@@ -197,6 +203,7 @@ def test_a_pair_acknowledges_nothing_alone_and_fences_nobody_for_a_mere_change()
     assert not problems(cluster, dc, "error")
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("worker", ["cib", "crmd"])
 def test_a_dc_that_gets_no_answer_from_most_members_fences_none(worker: str) -> None:
     cluster, _ = running_cluster(3, on_dc=True)
@@ -211,6 +218,7 @@ def test_a_dc_that_gets_no_answer_from_most_members_fences_none(worker: str) -> 
     assert problems(cluster, dc, "error")
 
 
+@pytest.mark.heavy
 def test_a_dc_whose_own_workers_keep_restarting_gives_way_instead_of_fencing_its_peer() -> None:
     cluster, home = running_cluster(2)
     stall(cluster, home, "cib")
@@ -220,6 +228,7 @@ def test_a_dc_whose_own_workers_keep_restarting_gives_way_instead_of_fencing_its
     assert not fenced(cluster)
 
 
+@pytest.mark.heavy
 def test_one_of_two_that_may_lack_changes_does_not_fence_its_stalled_peer() -> None:
     def wrap(node: str, worker: str, machine: Machine) -> Machine:
         return IgnoresPeers(machine, node) if is_deaf and (node, worker) == ("n2", "cib") else machine
@@ -235,6 +244,7 @@ def test_one_of_two_that_may_lack_changes_does_not_fence_its_stalled_peer() -> N
     assert not logged(cluster, "fencing n2")
 
 
+@pytest.mark.heavy
 def test_a_node_in_maintenance_is_not_fenced() -> None:
     cluster, home = running_cluster(2, on_dc=True)
     peer = node_as(cluster, "idle", home)
@@ -245,6 +255,7 @@ def test_a_node_in_maintenance_is_not_fenced() -> None:
     assert not fenced(cluster)
 
 
+@pytest.mark.heavy
 def test_without_fencing_the_dc_stops_waiting_for_a_stalled_crmd() -> None:
     cluster, home = running_cluster(3, fencing=False)
     stall(cluster, node_as(cluster, "idle", home), "crmd")
@@ -253,6 +264,7 @@ def test_without_fencing_the_dc_stops_waiting_for_a_stalled_crmd() -> None:
     assert "extra" not in cluster.places()
 
 
+@pytest.mark.heavy
 def test_a_member_that_does_not_join_a_new_dc_is_fenced_when_it_holds_back_a_start() -> None:
     cluster, home = running_cluster(5)
     dc, victim = dc_of(cluster), node_as(cluster, "idle", home)
@@ -270,6 +282,7 @@ def test_an_lrmd_that_does_not_answer_is_an_error() -> None:
     assert f"lrmd on {home} is not answering" in problems(cluster, dc_of(cluster), "error")
 
 
+@pytest.mark.heavy
 def test_a_dc_that_does_not_answer_is_an_error_once_a_result_waits_for_it() -> None:
     cluster, home = running_cluster(3)
     dc = dc_of(cluster)

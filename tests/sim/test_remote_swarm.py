@@ -16,6 +16,8 @@ from ha.sim.stack import make_world, swarm_configuration
 from ha.stonith.model.execution import RunFenceAgent
 from tests.sim.planted import Planted
 
+pytestmark = pytest.mark.heavy_repeats
+
 
 class ForgetfulConnectd(Planted):
     """Does not reconnect after its restart."""

@@ -45,6 +45,7 @@ def test_the_whole_search_passes(sim, case: str, layer: str) -> None:
     run_search(sim, "--cases", case, "--ground", layer)
 
 
+@pytest.mark.heavy
 def test_the_survivor_of_a_pair_stops_nothing_if_ccm_dies_between_fencing_and_quorum() -> None:
     def choose(extras):
         return [each for each in extras if (each.fault, each.step.event) == ("kill", "ConfirmedDown")]
@@ -87,6 +88,7 @@ def test_a_planted_bug_shows_only_with_the_extra_fault(case, bug, nodes, first_r
     assert f"{case}, {fault} after step {run.extra.number} ({after} at " in forks.describe(CASES[case], run)
 
 
+@pytest.mark.heavy
 def test_the_replay_of_a_step_repeats_its_fork(sim) -> None:
     case = CASES["2-watchdog-dc-off"]
     runs = forks.search(case, make_world, "heartbeat", partial(forks.sample, every=100)).runs

@@ -8,6 +8,8 @@ from ha.sim.configuration import to_xml
 from tests.sim.test_checks import HOME, record
 from tests.sim.test_node_reports import ask, cluster_with
 
+pytestmark = pytest.mark.heavy_repeats
+
 RUN_MS = 3_000
 TWO = "op_defaults tolerate-timeouts=2"
 WEB = "primitive web ocf:heartbeat:Dummy op monitor interval=2s timeout=1s"

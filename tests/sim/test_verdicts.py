@@ -140,6 +140,7 @@ def test_the_swarm_finds_a_false_alarm():
     assert result.failure.startswith("verdict: all is well, but")
 
 
+@pytest.mark.heavy
 def test_the_swarm_finds_a_verdict_that_overlooks_faults():
     def failure(seed):
         swarm = Swarm(seed, make_world, swarm_configuration)
@@ -177,6 +178,7 @@ def test_a_copy_refutes_a_verdict_without_readiness(monkeypatch):
         Survival(cluster.world, seed=4).check(status_on(cluster.node("n2")))
 
 
+@pytest.mark.heavy
 def test_a_copy_refutes_a_false_alarm():
     cluster, status_on = with_unfit_replica()
     outdated = status_on(cluster.node("n2"))
@@ -186,6 +188,7 @@ def test_a_copy_refutes_a_false_alarm():
         Survival(cluster.world, seed=4).check(outdated)
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("seed", [2, *(pytest.param(each, marks=pytest.mark.release) for each in range(3, 40))])
 def test_the_swarm_with_copies(seed):
     """The gate has one seed. `make sim` tests readiness in all."""

@@ -17,6 +17,8 @@ from ha.ipc.client import Connection, NotConnected
 from tests.real.support.cluster import TestCluster, running
 from tests.real.support.waiting import wait_for
 
+pytestmark = pytest.mark.heavy  # `make test` has tests/scenarios/cib-killed-after-write.txt
+
 ROUNDS = 3
 
 
@@ -166,7 +168,6 @@ def logged_failures(cluster: TestCluster, node: str) -> int:
     return log.count(f"critical: {node} cannot write {root.cib_dir}: ")
 
 
-@pytest.mark.heavy
 def test_other_nodes_store_changes_while_one_disk_fails(cluster: TestCluster) -> None:
     cluster.settle()
     dc = cluster.run("n1", "crmadmin", "-D").stdout.split()[-1]

@@ -15,6 +15,8 @@ from ha.playground import layout
 from ha.runner import secrets
 from tests.real.support import cluster, forked_ha
 
+pytestmark = pytest.mark.heavy  # `make test` runs the README's commands
+
 
 def test_a_group_is_applied_deleted_and_restored() -> None:
     with forked_ha.running(2) as c:
@@ -44,7 +46,6 @@ def test_a_group_is_applied_deleted_and_restored() -> None:
         assert c.where("a") == c.where("b") != []
 
 
-@pytest.mark.heavy
 def test_a_playground_starts_from_yaml_that_names_its_node() -> None:
     with cluster.folder_for_nodes() as folder:
         file = folder / "cluster.yaml"
@@ -57,7 +58,6 @@ def test_a_playground_starts_from_yaml_that_names_its_node() -> None:
     assert "power-switch" in cib
 
 
-@pytest.mark.heavy
 def test_a_file_is_prepared_without_ssh_and_before_its_node_is_added() -> None:
     with forked_ha.running(2) as c:
         file, secret = c.folder / "cluster.yaml", c.folder / "secret"

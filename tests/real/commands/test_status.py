@@ -10,6 +10,8 @@ from tests.real.support import cluster
 from tests.real.support.restoring import left_as_found
 from tests.real.support.waiting import wait_for
 
+pytestmark = pytest.mark.heavy  # `make test` reads the status in tests/real/failover and tests/real/web
+
 
 @pytest.fixture(scope="module")
 def c():

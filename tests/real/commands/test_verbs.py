@@ -8,6 +8,8 @@ import pytest
 from tests.real.support.cluster import TestCluster
 from tests.real.support.forked_ha import running
 
+pytestmark = pytest.mark.heavy  # `make test` moves resources in tests/real/failover
+
 
 @pytest.fixture
 def cluster() -> Iterator[TestCluster]:
@@ -41,7 +43,6 @@ def test_a_resource_moves_on_request_but_not_during_a_cluster_stop(cluster):
     assert len(cluster.where("web")) == 1
 
 
-@pytest.mark.heavy
 def test_repeated_fencing_failures_end_the_wait_and_report_the_cause(cluster):
     assert "n2 is a member" in ha(cluster, "fencing confirm n2", 107)
     ha(cluster, "fencing level n3 1 power-switch")

@@ -58,6 +58,7 @@ def test_an_unresponsive_switch_causes_a_timeout(node: StonithNode) -> None:
     assert not told.ok
 
 
+@pytest.mark.heavy
 def test_stonithd_is_killed_while_the_agent_waits_for_the_switch(node: StonithNode) -> None:
     node.switch.released.clear()
     node.crmd.send(fence())
@@ -115,6 +116,7 @@ def test_the_command_line(node: StonithNode) -> None:
     assert [(result.target, result.ok) for result in results] == [("n2", True), ("n9", False), ("n3", True)]
 
 
+@pytest.mark.heavy
 def test_the_command_line_without_a_cluster(short_path: Path) -> None:
     command = [
         sys.executable,
@@ -132,6 +134,7 @@ def test_the_command_line_without_a_cluster(short_path: Path) -> None:
     assert subprocess.run([*command[:-3], "-t", "x"], capture_output=True, check=False).returncode == 64
 
 
+@pytest.mark.heavy_repeats
 @pytest.mark.parametrize("garbage", ["exit 0", "echo '<html>'", "head -c 3000000 /dev/urandom", "sleep 0; kill -9 $$"])
 def test_agents_with_malformed_metadata_still_fence(short_path: Path, garbage: str) -> None:
     node = StonithNode(short_path)

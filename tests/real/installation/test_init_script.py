@@ -49,6 +49,7 @@ def test_the_script_conforms_to_lsb() -> None:
         assert node.rmd_pid is None
 
 
+@pytest.mark.heavy
 def test_files_of_a_detached_rmd_are_not_writable_by_others() -> None:
     with Node({"one": BEATING}) as node:
         assert init(node, "start").returncode == 0
@@ -75,6 +76,7 @@ def test_an_unknown_action_and_a_missing_program() -> None:
         assert done.returncode == status
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("fault", [signal.SIGSTOP, signal.SIGKILL])
 def test_a_stop_reaches_the_successor_of_a_failed_rmd(fault: signal.Signals) -> None:
     with Node({"one": BEATING}) as node:

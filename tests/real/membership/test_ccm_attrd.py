@@ -98,6 +98,7 @@ def agreed(nodes: list[ClusterNode], names: set[str]) -> View | None:
     return first if same and first is not None and first.quorate and set(first.names()) == names else None
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("nodes", [f"{CONFIG}\nnode_weight n3 3"], indirect=True, ids=["n3 weighs 3"])
 def test_a_node_with_most_of_the_votes_has_quorum_alone(nodes: list[ClusterNode]) -> None:
     wait_for_view(nodes, set(NAMES))

@@ -18,6 +18,8 @@ from tests.real.support.ports import free_ports
 from tests.real.support.waiting import wait_for
 from tests.unit.ccm.test_register import Store
 
+pytestmark = pytest.mark.heavy  # `make test` has scenario files on this subject
+
 NAMES = ["n1", "n2"]
 
 
@@ -51,7 +53,6 @@ def start(nodes: list[ClusterNode]) -> None:
         wait_for(lambda kept=kept: load(durable.load(kept)).synchronized is not None, "the CIB is there")
 
 
-@pytest.mark.heavy
 def test_the_survivor_gets_quorum_by_http_once_the_server_is_back(short_path: Path, store: Store) -> None:
     nodes = two_nodes(short_path, f"tie_breaker http {store.url} 1")
     try:

@@ -87,6 +87,7 @@ def test_missing_agents(shared: LrmNode, agent: str, kind: str, rc: int, status:
     assert result.exit_reason
 
 
+@pytest.mark.heavy
 def test_an_agent_that_cannot_be_executed(node: LrmNode) -> None:
     node.agent("Test", "exit 0")
     path = node.root.path("/usr/lib/ocf/resource.d/test/Test")
@@ -106,6 +107,7 @@ def test_a_timeout_kills_the_whole_group(node: LrmNode) -> None:
     wait_for(lambda: not any(alive(pid) for pid in pids), "agent and child are gone")
 
 
+@pytest.mark.heavy
 def test_huge_output_is_bounded_and_does_not_block(node: LrmNode) -> None:
     node.agent("Test", 'head -c 50000000 /dev/zero | tr "\\0" x; echo "ocf-exit-reason:at the end" >&2; exit 1')
     result = node.run("start")
@@ -113,6 +115,7 @@ def test_huge_output_is_bounded_and_does_not_block(node: LrmNode) -> None:
     assert len(result.output) <= 4_096
 
 
+@pytest.mark.heavy
 def test_a_background_child_does_not_block_the_result_and_survives(node: LrmNode) -> None:
     node.agent("Test", "sleep 1000 & say $!; exit 0")
     result = node.run("start")
@@ -123,6 +126,7 @@ def test_a_background_child_does_not_block_the_result_and_survives(node: LrmNode
     os.kill(pid, 9)
 
 
+@pytest.mark.heavy
 def test_an_agent_reads_an_empty_input_and_no_foreign_descriptors(node: LrmNode) -> None:
     node.agent("Test", "cat >/dev/null; for f in /proc/$$/fd/*; do [ -e $f ] && say ${f##*/}; done; exit 0")
     assert node.run("start").rc == 0
@@ -130,6 +134,7 @@ def test_an_agent_reads_an_empty_input_and_no_foreign_descriptors(node: LrmNode)
     assert {0, 1, 2} <= inherited <= {0, 1, 2, 10, 255}  # a shell keeps its script open on 10 or 255
 
 
+@pytest.mark.heavy
 def test_signals_are_as_after_a_clean_exec(node: LrmNode) -> None:
     node.agent("Test", "say $(grep -E 'Sig(Blk|Ign)' /proc/$$/status | tr -s '\\t\\n' '  '); exit 0")
     assert node.run("start").rc == 0
@@ -169,6 +174,7 @@ def test_secrets_are_substituted_and_missing_ones_are_named(node: LrmNode) -> No
     assert node.logged() == ["stop lrm://", "start tiger"]
 
 
+@pytest.mark.heavy
 def test_metadata_is_read_again_when_the_agent_has_changed(node: LrmNode) -> None:
     assert node.crmd is not None
     for version in ("1", "2", "2"):
@@ -178,6 +184,7 @@ def test_metadata_is_read_again_when_the_agent_has_changed(node: LrmNode) -> Non
     assert node.logged() == ["meta-data", "meta-data"]  # the third file was rewritten with the same content
 
 
+@pytest.mark.heavy
 def test_the_crmd_is_notified_when_an_agent_changes(node: LrmNode) -> None:
     assert node.crmd is not None
     for code in (0, 7):
@@ -238,6 +245,7 @@ def test_metadata_and_lists(node: LrmNode) -> None:
     assert "ocf" in node.crmd.receive(Agents).names
 
 
+@pytest.mark.heavy
 def test_twenty_resources_at_once(node: LrmNode) -> None:
     node.agent("Test", "say $OCF_RESOURCE_INSTANCE; exit 0")
     assert node.crmd is not None

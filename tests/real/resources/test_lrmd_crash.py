@@ -61,6 +61,7 @@ def test_an_agent_continues_while_lrmd_is_dead_and_its_result_is_adopted(node: L
     wait_for(lambda: node.files() == [], "the job is dropped")
 
 
+@pytest.mark.heavy
 def test_a_running_agent_is_adopted(node: LrmNode) -> None:
     order = node.order("start")
     stop = node.order("stop")
@@ -106,6 +107,7 @@ def test_monitors_continue_after_a_kill(node: LrmNode) -> None:
     wait_for(lambda: len(node.logged()) > before + 6, "the monitor goes on")
 
 
+@pytest.mark.heavy
 def test_a_running_alert_completes_and_is_not_repeated(node: LrmNode) -> None:
     agent = node.log.parent / "alert"
     body = GATED.format(gate=node.log.parent / "gate")

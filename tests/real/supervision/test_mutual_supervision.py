@@ -70,6 +70,7 @@ def test_a_frozen_apphbd_is_replaced_and_then_notices_a_frozen_worker() -> None:
         node.await_replacement("one", one)
 
 
+@pytest.mark.heavy
 def test_a_worker_that_froze_while_apphbd_was_away_is_found_by_the_new_one() -> None:
     with Node({"one": BEATING}).start() as node:
         one, apphbd = node.pid("one"), node.pid("apphbd")
@@ -126,6 +127,7 @@ def test_rmd_and_apphbd_survive_repeated_failures() -> None:
             await_one_rmd(node, new)
 
 
+@pytest.mark.heavy
 def test_a_new_rmd_supervises_as_the_first_one_did() -> None:
     with Node({"one": BEATING}, rmd_cf=FAST_PAIR).start() as node:
         rmd = node.rmd_pid
@@ -172,6 +174,7 @@ def test_the_fake_watchdog_is_petted_and_only_a_clean_stop_disarms_it() -> None:
         assert device.read_bytes().lstrip(b"1") == b"V", "it is disarmed once, at the end"
 
 
+@pytest.mark.heavy
 def test_the_device_is_given_the_configured_times_and_its_boot_status_is_reported() -> None:
     configured = "watchdog_device /dev/null\nwatchdog_timeout_ms 15000\nwatchdog_pretimeout_ms 5000\n"
     stanzas = {"apphbd": {"command": "tests.real.support.workers:apphbd_after_a_reset"}}
@@ -181,6 +184,7 @@ def test_the_device_is_given_the_configured_times_and_its_boot_status_is_reporte
         wait_for(lambda: "driver: timeout 15 s\ndriver: pre-timeout 5 s\n" in node.log("apphbd"), "both times are set")
 
 
+@pytest.mark.heavy
 def test_an_unavailable_watchdog_is_reported() -> None:
     with Node({"one": BEATING}, environment={"HA_WATCHDOG": "/nonexistent"}) as node:
         done = node.run()
@@ -275,6 +279,7 @@ def test_an_rmd_in_a_crash_loop_is_not_replaced_forever() -> None:
         assert node.rmd_pid is None
 
 
+@pytest.mark.heavy
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can become another user")
 def test_a_program_that_has_changed_its_user_does_not_keep_rmd_from_being_replaced() -> None:
     daemon = {"command": f"{sys.executable} -uc 'import os, signal; os.setuid(65534); print(65534); signal.pause()'"}

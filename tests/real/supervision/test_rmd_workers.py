@@ -29,6 +29,7 @@ def test_a_killed_worker_is_restarted_and_the_others_are_untouched() -> None:
         assert {name: node.pid(name) for name in ("apphbd", "two")} == {n: before[n] for n in ("apphbd", "two")}
 
 
+@pytest.mark.heavy
 def test_a_restarted_worker_has_real_time_priority_until_it_is_ready() -> None:
     with Node({"one": {"command": "tests.real.support.workers:telling_its_policy"}}).start() as node:
         if not os.sched_getparam(node.pid("apphbd")).sched_priority:
@@ -40,6 +41,7 @@ def test_a_restarted_worker_has_real_time_priority_until_it_is_ready() -> None:
         assert os.sched_getparam(second).sched_priority == 0
 
 
+@pytest.mark.heavy
 def test_heartbeat_starts_with_real_time_priority_after_rmd_dies() -> None:
     with Node({"heartbeat": {"command": "tests.real.support.workers:telling_its_policy"}}).start() as node:
         if not os.sched_getparam(node.pid("apphbd")).sched_priority:
@@ -60,6 +62,7 @@ def test_a_frozen_worker_is_killed_and_replaced_with_evidence() -> None:
         assert "state T (stopped)" in node.log()
 
 
+@pytest.mark.heavy
 def test_a_wedged_worker_dumps_its_stacks() -> None:
     with Node({"one": {"command": "tests.real.support.workers:wedging"}}).start() as node:
         former = node.pid("one")
@@ -95,6 +98,7 @@ def test_the_kill_of_a_hung_worker_logs_its_kernel_stack() -> None:
     assert re.search(r"kernel stack .*sys_(pause|ppoll)\S* < ", report_of_a_hang("wedging_in_a_step"))
 
 
+@pytest.mark.heavy
 def test_a_worker_that_never_beats_is_replaced_at_its_start_deadline() -> None:
     silent = {"command": "tests.real.support.workers:silent", "environment": 'HA_START_DEADLINE_MS="200"'}
     with Node({"two": BEATING}) as node:
@@ -138,6 +142,7 @@ def test_dependants_are_restarted_after_the_worker_that_died() -> None:
         assert node.pid("one") == one
 
 
+@pytest.mark.heavy
 def test_a_dependency_on_an_undefined_worker_is_refused() -> None:
     with Node({"one": {**BEATING, "environment": 'HA_RESTART_WITH="absent"'}}) as node:
         done = node.run("--foreground")
@@ -145,6 +150,7 @@ def test_a_dependency_on_an_undefined_worker_is_refused() -> None:
         assert "one: HA_RESTART_WITH names absent, which no stanza defines" in done.stderr
 
 
+@pytest.mark.heavy
 def test_a_crash_loop_slows_down_and_shows_its_trace() -> None:
     crashing = {"command": "tests.real.support.workers:crashing", "environment": 'HA_RESTARTS="1000/60"'}
     with Node({"two": BEATING}) as node:
@@ -166,6 +172,7 @@ def test_too_many_restarts_make_the_node_leave() -> None:
         assert "stopped: two (exit status 0)" in node.log()
 
 
+@pytest.mark.heavy
 def test_a_worker_with_escalation_keep_is_restarted_forever() -> None:
     crashing = {
         "command": "tests.real.support.workers:crashing",
@@ -238,6 +245,7 @@ def test_a_misconfigured_worker_aborts_the_start_with_its_own_message() -> None:
         assert node.log("one").count("mistake") == 1
 
 
+@pytest.mark.heavy
 def test_the_node_runs_without_a_misconfigured_worker_with_escalation_keep() -> None:
     kept = {"command": "tests.real.support.workers:misconfigured", "environment": 'HA_ESCALATION="keep"'}
     with Node({"one": kept, "two": BEATING}).start() as node:
@@ -246,6 +254,7 @@ def test_the_node_runs_without_a_misconfigured_worker_with_escalation_keep() -> 
         assert node.state("two") == "RUNNING"
 
 
+@pytest.mark.heavy
 def test_the_restart_limit_resets_the_node_if_the_stanza_says_so() -> None:
     stanza = {
         "command": "tests.real.support.workers:crashing",

@@ -179,6 +179,7 @@ def test_a_port_in_use_is_one_sentence(cluster, mgmtd):
     assert "the port is in use" in result.stderr
 
 
+@pytest.mark.heavy
 def test_a_stream_reports_that_its_node_is_gone_and_ends_with_mgmtd():
     with running(1) as alone, serving(alone.folder / "n1.log", "--root", alone.folder / "p/n1") as server:
         token = create_token(alone.layout.root("n1"), "reader", "viewer")

@@ -56,6 +56,7 @@ def test_a_crash_while_the_cluster_starts(victim: str) -> None:
         assert not any("stop" in what for _, what in world.ran), f"effect {number}\n" + world.story()
 
 
+@pytest.mark.heavy_repeats("n3")
 @pytest.mark.parametrize("victim", ["n2", "n3"])
 def test_a_crash_while_a_lost_node_is_recovered(victim: str) -> None:
     calm = cluster("n1", "n2", "n3")

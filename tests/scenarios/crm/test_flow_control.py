@@ -132,6 +132,7 @@ def test_held_actions_are_not_sent_once_their_view_may_have_ended(is_doubt):
     assert [len(active_on(world, f"r{number}")) for number in range(40)] == [1] * 40
 
 
+@pytest.mark.heavy
 def test_an_abort_skips_the_probes_that_have_not_begun():
     world = idle_world()
     world.agent_ms = 400
@@ -141,6 +142,7 @@ def test_an_abort_skips_the_probes_that_have_not_begun():
     assert sum(node == "n2" for node, _ in world.ran) <= 3 * NODE_LIMIT
 
 
+@pytest.mark.heavy
 def test_all_probes_end_before_the_next_run_if_they_find_active_resources():
     world = idle_world()
     world.agent_ms = 400

@@ -60,6 +60,7 @@ def test_a_start_cancelled_by_the_lrm_is_rescheduled() -> None:
     assert last_status(world) == "0" and active_on(world, "A") != []
 
 
+@pytest.mark.heavy_repeats("n2")
 @pytest.mark.parametrize("victim", ["n1", "n2"])
 def test_a_crash_while_an_unfenced_cluster_starts(victim: str) -> None:
     calm = starting(UNFENCED)

@@ -39,6 +39,7 @@ def test_a_chat_shows_text_as_it_is_and_mentions_nobody(form):
     assert shown.replace("\u200b", "") == f"{MARKUP}\nCause: {MARKUP}"
 
 
+@pytest.mark.heavy_repeats
 @pytest.mark.parametrize("character", ["a", "&", "<", "`", '"', "😀"])
 @pytest.mark.parametrize("form", CHATS)
 def test_the_longest_message_is_cut_between_its_lines(form, character):

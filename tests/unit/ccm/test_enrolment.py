@@ -134,6 +134,7 @@ def test_deleted_nodes_get_no_quorum_from_the_old_node_list() -> None:
     assert world.agreement("ab")
 
 
+@pytest.mark.heavy_repeats("a-1", "b-6")
 @pytest.mark.parametrize("effects", range(1, 16))
 @pytest.mark.parametrize("victim", ["a", "b"])
 def test_a_change_survives_a_crash_between_any_two_effects(victim: str, effects: int) -> None:

@@ -123,6 +123,7 @@ def test_of_two_forced_partitions_the_later_era_wins() -> None:
     assert view(world, "c").id == before
 
 
+@pytest.mark.heavy_repeats("a-1", "b-6", "c-11")
 @pytest.mark.parametrize("effects", range(1, 12))
 @pytest.mark.parametrize("victim", ["a", "b", "c"])
 def test_forced_quorum_survives_a_crash_between_any_two_effects(victim: str, effects: int) -> None:

@@ -51,6 +51,7 @@ def random_write(chance):
     ])  # fmt: skip
 
 
+@pytest.mark.heavy_repeats
 @pytest.mark.parametrize("seed", range(3))
 def test_bytes_and_digest_equal_those_of_a_freshly_parsed_cib(seed):
     chance, document = random.Random(seed), large()

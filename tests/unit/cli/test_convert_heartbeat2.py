@@ -246,6 +246,7 @@ def generate(tag, chance):
     return element
 
 
+@pytest.mark.heavy
 def test_any_cib_of_the_dtd_converts_and_then_needs_no_further_change():
     for seed in range(60):
         made = older_cib.convert(("old.xml", etree.tostring(generate("cib", random.Random(seed)))))

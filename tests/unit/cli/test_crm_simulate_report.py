@@ -252,6 +252,7 @@ def test_an_invalid_execution_date_is_ignored(cluster: Path, moment: str, capsys
     assert "execution date" not in capsys.readouterr().out
 
 
+@pytest.mark.heavy_repeats
 @pytest.mark.parametrize("value", ["", "9" * 40, "-1", "x"])
 @pytest.mark.parametrize("name", ["rc-code", "op-status", "call-id", "interval", "last-rc-change", "exec-time"])
 def test_a_malformed_history_is_shown_without_a_traceback(

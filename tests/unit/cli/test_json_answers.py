@@ -71,6 +71,7 @@ def test_every_verb_answers_a_usage_error(line):
     assert "error" in answer(f"{line} --no-such-option")
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("has_cib", [False, True])
 @pytest.mark.parametrize("line", sorted(VERBS.keys() - NOT_RUN))
 def test_every_verb_answers_without_a_node_and_on_a_file(line, has_cib, request):

@@ -211,6 +211,7 @@ def test_promtool_has_no_remark_on_a_metric_newer_than_release_0_1_0(families):
     assert remarked <= set(RELEASE_0_1_0), done.stderr
 
 
+@pytest.mark.heavy_repeats("check rules rules.yml", "check config --syntax-only prometheus.yml")
 @needs("promtool")
 @pytest.mark.parametrize(
     "command", ["check rules rules.yml", "test rules rules-test.yml", "check config --syntax-only prometheus.yml"]

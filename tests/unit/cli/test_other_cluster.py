@@ -54,6 +54,7 @@ def test_the_python_api_is_refused() -> None:
         connect(Root.choose(), "test")
 
 
+@pytest.mark.heavy_repeats
 @pytest.mark.parametrize("line", ["cibadmin --empty", "cibsecret --help", "ha cluster stop --help"])
 def test_a_command_that_needs_no_cluster_works(line: str) -> None:
     assert run(line).returncode == 0

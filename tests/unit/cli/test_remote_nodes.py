@@ -310,6 +310,7 @@ def test_the_loss_of_a_connection_host_restarts_nothing_on_the_remote_node(root)
     assert results(case)["httpd"] in ("reduced", "promoted")
 
 
+@pytest.mark.heavy_repeats
 @pytest.mark.parametrize("lost", [("r1",), ("r2",), ("n1", "r1")])
 def test_a_lost_remote_node_is_fenced_and_its_resources_move(root, lost):
     case = Stage(settled(root)).play(Fault(lost))
@@ -328,6 +329,7 @@ def test_a_remote_node_that_is_lost_with_its_connection_host_is_fenced_when_ever
     assert together >= 2 * connection + fencing + start
 
 
+@pytest.mark.heavy_repeats
 @pytest.mark.parametrize(
     ("old", "new", "reason"),
     [("r1 r2}", "r2}", "r1 cannot be fenced"), ("monitor: 10s", "operations: []", "has no monitor")],

@@ -225,6 +225,7 @@ def test_node_and_resource_names_are_not_masked() -> None:
     assert secrets == {"root", "geheim"} and "node alpha Beta" in text and "192" not in text
 
 
+@pytest.mark.heavy
 def test_a_large_cib_is_masked_in_time() -> None:
     """The CIB has 500 passwords and the history of 500 resources. A report holds 20 such files."""
     pairs = "".join(f'<nvpair id="p{n}" name="password" value="word-{n}-"/>' for n in range(500))

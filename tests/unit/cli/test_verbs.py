@@ -40,6 +40,7 @@ CHANGES = [
 ]  # fmt: skip
 
 
+@pytest.mark.heavy_repeats
 @pytest.mark.parametrize("line", CHANGES)
 def test_only_a_real_run_changes_the_cib(file, line):
     before = file.read_bytes()

@@ -38,6 +38,7 @@ def test_a_healthy_pair_survives_each_loss(idle):
     assert "n1 is fenced by power" in first.notes
 
 
+@pytest.mark.heavy_repeats
 @pytest.mark.parametrize(
     "given",
     [
@@ -236,6 +237,7 @@ def test_a_bundle_survives(idle, replicas):
     assert list(cluster.set("n2", "standby", "on").warnings()) == ["failover-suspended:n2"]
 
 
+@pytest.mark.heavy_repeats("proxy", "web-page")
 @pytest.mark.parametrize("path", sorted(FOLDER.glob("*.yaml")), ids=lambda path: path.stem)
 def test_no_recipe_has_a_warning_while_it_is_healthy(idle, path):
     recipe = yaml.safe_load(path.read_text())

@@ -93,6 +93,7 @@ DATA = st.recursive(
 )
 
 
+@pytest.mark.heavy
 @given(st.dictionaries(TEXTS, DATA, min_size=1, max_size=3))
 def test_any_text_is_read_as_it_was_written(data):
     assert read(to_yaml(data).encode()) == data

@@ -84,6 +84,7 @@ def test_merged_members_stand_as_written_unless_the_cluster_has_the_former_order
     assert f"the order stays {', '.join(former)}" in warning
 
 
+@pytest.mark.heavy_repeats
 @pytest.mark.parametrize("null", ["null", "Null", "NULL", "~", "!!null ''", "", " # none"])
 def test_a_null_or_empty_value_is_absent(null):
     template = """

@@ -47,6 +47,7 @@ def test_mistakes_are_named_with_their_line(text: str, problem: str) -> None:
     assert caught.value.problems[0].startswith(problem)
 
 
+@pytest.mark.heavy
 @given(
     st.text(max_size=400)
     | st.lists(st.sampled_from(["alpha ", "a::b ", "\\", "\n", "#", "1.2.3.4/", "\0"])).map("".join)

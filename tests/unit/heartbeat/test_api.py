@@ -232,6 +232,7 @@ def test_clients_are_limited(world: World) -> None:
     assert [e.request for e in effects if isinstance(e, Execute)] == [ApiHangUp(-1000)]
 
 
+@pytest.mark.heavy
 def test_programs_may_have_a_new_name_at_each_start(world: World) -> None:
     """An example is a monitor that signs on as name-PID."""
     for number in range(MAX_LANES + 10):

@@ -39,6 +39,7 @@ class Watched(World):
         return [(at, event.timer) for at, event in self.steps if isinstance(event, Fired)]
 
 
+@pytest.mark.heavy_repeats
 @pytest.mark.parametrize(
     ("size", "config", "keepalive"),
     [(3, "", 200), (16, "", 200), (3, "profile fast", 25), (3, "deadtime 3\ndetector adaptive 1", 200)],

@@ -139,6 +139,7 @@ def test_the_answer_to_a_timeout_repairs_a_lost_window():
     assert world.run_until(lambda: world.hosts["b"].bodies("cib", "a"), 1_000) < 40
 
 
+@pytest.mark.heavy_repeats
 @pytest.mark.parametrize("fragment_bytes", [1200, 32768])
 @pytest.mark.parametrize("seed", range(4))
 def test_any_mix_of_messages_arrives_once_and_in_order(seed, fragment_bytes):

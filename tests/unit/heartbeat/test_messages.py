@@ -329,6 +329,7 @@ def test_nodes_that_cannot_learn_addresses_back_off(monkeypatch: pytest.MonkeyPa
     assert world.packets - before < 2 * statuses
 
 
+@pytest.mark.heavy_repeats
 @pytest.mark.parametrize("seed", range(5))
 def test_peer_addresses_are_learnt_despite_heavy_loss_at_start(seed: int) -> None:
     """Regression, with sixteen nodes on a busy machine: answers to hellos were lost, so every packet went to all

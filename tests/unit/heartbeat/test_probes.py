@@ -98,6 +98,7 @@ def test_a_very_lossy_node_stays_dead_until_the_loss_ends() -> None:
     assert world.run_until(lambda: world.hosts["a"].state_of("c") == "active", 5_000) < 2_000
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(("names", "config"), [("ac", ""), ("abc", "node_weight c 2")])
 def test_a_very_lossy_node_is_readmitted_if_the_majority_needs_it(names: str, config: str) -> None:
     world = Tapped(names, config)

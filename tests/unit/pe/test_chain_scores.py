@@ -46,6 +46,7 @@ def decided(text: bytes) -> tuple[bytes, list[str]]:
     return schedule(text, NOW, lines).graph_xml, [line.text for line in lines.lines]
 
 
+@pytest.mark.heavy
 def test_cached_sums_equal_individually_added_scores(monkeypatch: pytest.MonkeyPatch) -> None:
     texts = [tied_together(random.Random(number)) for number in range(60)]
     by_sums = [decided(text) for text in texts]

@@ -404,6 +404,7 @@ class Asked(dict[str, str]):
         return super().__getitem__(name)
 
 
+@pytest.mark.heavy
 @pytest.mark.skipif(not CASES.is_dir(), reason=NO_CASES)
 def test_every_node_attribute_that_is_read_is_known_to_affect_scheduling(monkeypatch: pytest.MonkeyPatch) -> None:
     """Otherwise a change of that attribute would be ignored."""

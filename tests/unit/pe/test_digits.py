@@ -51,6 +51,7 @@ def test_names_with_huge_numbers_and_unicode_digits_sort_consistently() -> None:
 SPOTS = sorted({(str(e.tag), str(name)) for e in etree.fromstring(CLUSTER).iter() for name in e.attrib})
 
 
+@pytest.mark.heavy_repeats
 @pytest.mark.parametrize(("tag", "name"), SPOTS)
 @pytest.mark.parametrize("value", [ENDLESS, "\u00b2"])
 def test_huge_numbers_and_unicode_digits_never_cause_a_traceback(

@@ -36,6 +36,7 @@ DISTURBANCES = 5
 VERSION_ATTRIBUTES = b'<cib admin_epoch="0" epoch="1" num_updates="0" '
 
 
+@pytest.mark.heavy_repeats
 @pytest.mark.skipif(not CASES.is_dir(), reason=NO_CASES)
 @pytest.mark.parametrize("folder", ("scheduler", "random"))
 def test_scheduling_after_a_diff_equals_scheduling_from_scratch(folder: str) -> None:

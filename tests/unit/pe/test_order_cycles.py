@@ -126,6 +126,7 @@ def is_stuck(tree, task):
     return any(each.resource.is_primitive and not each.has(RUNNABLE) for each in actions)
 
 
+@pytest.mark.heavy
 def test_there_is_a_cycle_exactly_if_the_scheduler_cannot_start_or_stop_everything():
     chance = random.Random(1)
     names = ["a", "b", "c", "g", "g1", "g2", "u", "u1", "u2", "k"]

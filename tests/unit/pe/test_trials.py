@@ -23,6 +23,7 @@ def assorted(size):
     yield "", '<rsc_location id="pattern" rsc-pattern="^r[38]$" node="n2" score="5"/>'
 
 
+@pytest.mark.heavy_repeats("True-100-r0", "False-100-free")
 @pytest.mark.parametrize("name", ["r0", "r3", "off", "sticky", "free"])
 @pytest.mark.parametrize(("is_running", "stickiness"), [(True, 100), (True, 0), (False, 100)])
 def test_a_trial_has_the_outcome_of_a_full_run(name, is_running, stickiness):
@@ -38,6 +39,7 @@ def test_a_trial_has_the_outcome_of_a_full_run(name, is_running, stickiness):
             assert (trials.nodes(change), trials.outcome(change)) == (expected.nodes, expected), change.words
 
 
+@pytest.mark.heavy_repeats
 @pytest.mark.parametrize("shape", [large_cibs.plain, large_cibs.services, large_cibs.pinned])
 def test_an_explanation_costs_less_than_three_scheduler_runs(shape):
     text = large_cibs.settled(large_cibs.stopped(shape, 100)).cib

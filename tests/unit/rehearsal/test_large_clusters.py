@@ -31,6 +31,7 @@ def test_a_loss_takes_linear_work_and_a_failure_constant_work(shape):
     assert larger_failure < 1.02 * failure
 
 
+@pytest.mark.heavy_repeats
 @pytest.mark.parametrize("stickiness", [0, 100])
 @pytest.mark.parametrize(
     ("meta", "constraint"),

@@ -301,6 +301,7 @@ def test_the_failure_of_a_resource(play, web, result, fenced):
         assert case.recovery == Recovery(70_000, 30_000, 0, 40_000)
 
 
+@pytest.mark.heavy_repeats
 @pytest.mark.parametrize("seed", marked(pytest.mark.heavy, range(8), but=[0, 1]))
 def test_an_excerpt_gives_the_same_case_as_the_whole_cib(source_of, seed):
     data = {**random_form(seed, NODES), "fencing": {"devices": {"power": power()}}}

@@ -41,6 +41,7 @@ def test_a_malformed_handover_is_rejected(text: str) -> None:
         from_text(text)
 
 
+@pytest.mark.heavy
 @given(st.recursive(st.none() | st.booleans() | st.integers() | st.text(), st.lists))
 def test_any_other_json_is_refused(value: object) -> None:
     with pytest.raises(ValueError):

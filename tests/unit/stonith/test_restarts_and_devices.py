@@ -28,6 +28,7 @@ def fence_with_a_kill(victim: str, kill_at: int, constraints: str) -> World:
     return world
 
 
+@pytest.mark.heavy_repeats
 @pytest.mark.parametrize("constraints", ["", BAN], ids=["done here", "done elsewhere"])
 @pytest.mark.parametrize("victim", ["n1", "n2"])
 def test_a_kill_after_any_effect_fences_exactly_once(victim: str, constraints: str) -> None:

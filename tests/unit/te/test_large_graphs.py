@@ -96,6 +96,7 @@ def test_waiting_probes_continue_only_while_the_latest_abort_allows_it():
     assert (bench.end().outcome, bench.end().skipped) == ("stopped", 3)
 
 
+@pytest.mark.heavy_repeats
 @pytest.mark.parametrize("limits", [{}, {"node_limit": 2}, {"batch_limit": 3}, {"node_limit": 2, "batch_limit": 4}])
 def test_the_work_for_a_result_does_not_depend_on_the_number_of_waiting_actions(limits):
     def calls_per_result(count):

@@ -102,6 +102,7 @@ def test_a_jump_of_the_clock_calls_all(node):
     assert node.run(5) == ["check", "rehearsal"]
 
 
+@pytest.mark.heavy_repeats
 @pytest.mark.parametrize("cpu_ms", [10, 3_000, 60_000])
 def test_endless_changes_neither_starve_a_producer_nor_exceed_its_share(node, cpu_ms):
     node.changes_always, node.cpu_ms = True, cpu_ms

@@ -39,6 +39,7 @@ def test_a_trial_reports_each_action_disturbs_no_other_resource_and_leaves_nothi
     assert cluster.changes() == START_AND_STOP and cluster.is_as_before
 
 
+@pytest.mark.heavy_repeats
 @pytest.mark.parametrize(
     ("action", "node", "expected"),
     [("validate-all", "n2", []), ("start", "n1", ["start n1", "stop n1"]), ("monitor", "n1", TRIED)],
