@@ -15,17 +15,8 @@ from msgspec.structs import asdict
 
 from ha.attrd import msg as attrd
 from ha.attrd.model import failure
-from ha.ccm.msg import (
-    ChangeNodes,
-    ConfirmedDown,
-    GetViewProof,
-    Member,
-    MembershipEvent,
-    NodesChanged,
-    View,
-    ViewId,
-    ViewProof,
-)
+from ha.ccm import msg as ccm
+from ha.ccm.msg import View, ViewId
 from ha.cib import msg as cib
 from ha.crm.core.building import build
 from ha.crm.core.controller import Controller
@@ -170,7 +161,7 @@ class World(Simulation):
         self.fences: list[str] = []
         self.schedules: list[int] = []
         self.confirmed: list[str] = []
-        self.changes: list[ChangeNodes] = []
+        self.changes: list[ccm.ChangeNodes] = []
         self.refuse_nodes = ""
         """If set, ccm refuses node changes with this reason."""
         self.mute: set[str] = set()
@@ -288,7 +279,7 @@ class World(Simulation):
             view = View(
                 id=ViewId(instance=self.instance, coordinator="c"),
                 members=tuple(
-                    Member(node=n, born_on=ages.get(n, self.instance), life=f"{n}.{self.nodes[n].lives}")
+                    ccm.Member(node=n, born_on=ages.get(n, self.instance), life=f"{n}.{self.nodes[n].lives}")
                     for n in listed
                 ),
                 quorate=quorate if quorate is not None else len(members) * 2 > len(self.names),
@@ -302,8 +293,8 @@ class World(Simulation):
         return view
 
     @staticmethod
-    def _event(view: View) -> MembershipEvent:
-        return MembershipEvent(event="NEW_MEMBERSHIP" if view.quorate else "INVALID", view=view)
+    def _event(view: View) -> ccm.MembershipEvent:
+        return ccm.MembershipEvent(event="NEW_MEMBERSHIP" if view.quorate else "INVALID", view=view)
 
     def lose(self, name: str, quorate: bool | None = None) -> None:
         """Power off a node, and send the others a view without it."""
@@ -355,16 +346,16 @@ class World(Simulation):
             node.left = True
 
     def _ccm(self, node: Node, message: Message) -> None:
-        if isinstance(message, GetViewProof):
+        if isinstance(message, ccm.GetViewProof):
             view = self.views[node.name]
-            self.give(node.name, "ccm", ViewProof(view=view.id, quorate=view.quorate, since=message.since))
+            self.give(node.name, "ccm", ccm.ViewProof(view=view.id, quorate=view.quorate, since=message.since))
             return
-        if isinstance(message, ChangeNodes):
+        if isinstance(message, ccm.ChangeNodes):
             self.changes.append(message)
             refused = self.refuse_nodes
-            self.give(node.name, "ccm", NodesChanged(request_id=message.request_id, refused=refused), 5)
+            self.give(node.name, "ccm", ccm.NodesChanged(request_id=message.request_id, refused=refused), 5)
             return
-        assert isinstance(message, ConfirmedDown)
+        assert isinstance(message, ccm.ConfirmedDown)
         self.confirmed += message.nodes
         view = self.views.get(node.name)
         if view is not None and not view.quorate and len(self.names) == 2:
