@@ -60,6 +60,9 @@ crm and te need no `io`. corosync has no `msg`, because it uses the messages of 
 run their own event loops instead of ha.shell. toolsd has no `msg` and two adapters. mgmtd has only `daemon`.
 gatewayd has no `msg`, because no worker connects to it.
 
+A rule that a command shares with a worker is in the worker's `model`. admin, cli, client, config and mgmtd import no
+`core` or `daemon`, except the scheduler's core. A package's `__init__.py` is its map, and loads nothing heavy.
+
 Imports form no cycle, and point down in the order below, which pyproject.toml enforces. Apart from imports of a `msg`,
 there are three exceptions: rmd asks ha.corosync for corosync.conf and the node's name, connectd uses lrmd's model,
 and ha.cli.server imports toolsd's daemon.

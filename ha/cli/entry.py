@@ -4,9 +4,9 @@
 It gives all commands the same behaviour: UTF-8 streams, a quiet end of `crm_mon -1 | head -1`, and no traceback after
 Ctrl-C.
 
-Start-up time is the concern of `ha.toolsd` alone: on a running node, it forks the common commands with their modules
-already loaded. Without it, a command may take about 250 ms. toolsd keeps all these modules in memory, so the
-commands that it serves must not import click, rich or ruamel.yaml at module level.
+A command imports only what it uses. On a running node, `ha.toolsd` forks the common commands with their modules
+already loaded. It keeps all these modules in memory, so the commands that it serves must not import click, rich or
+ruamel.yaml at module level.
 """
 
 from __future__ import annotations

@@ -15,7 +15,8 @@ from msgspec import Struct
 
 from ha.client import changes
 from ha.client.editing import references
-from ha.client.editing.definitions import as_text, given, require_unused, with_added
+from ha.client.editing.definitions import require_unused, with_added
+from ha.client.editing.given_values import as_text, given
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.proposals import Proposal, Proposer, proposes

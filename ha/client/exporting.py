@@ -7,9 +7,9 @@ from typing import Any
 
 from lxml.etree import _Element as Element
 
-from ha.client.changes import current_cib
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.plan.current import current_cib
 from ha.client.secrets.declared import declared_secrets
 from ha.client.secrets.masked_cib import masked
 from ha.config.form import export

@@ -13,7 +13,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ha.cib.language.node_names import node_key
-from ha.client.editing.definitions import Value, as_text
+from ha.client.editing.given_values import Value, as_text
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.node_states import maintenance as maintenance

@@ -16,7 +16,7 @@ from ha.cib.language.meta_attributes import RESOURCE_META
 from ha.cib.language.option_sets import cluster_options
 from ha.cib.language.options import BY_NAME, ClusterOptions
 from ha.client import changes
-from ha.client.editing.definitions import Value, as_text
+from ha.client.editing.given_values import Value, as_text
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.proposals import Proposal, Proposer, proposes, readable_configuration

@@ -23,7 +23,8 @@ from ha.cib.language.node_names import is_same_node
 from ha.cib.language.values import integer
 from ha.client import changes, nodes
 from ha.client.editing import references
-from ha.client.editing.definitions import given, require_unused, with_added
+from ha.client.editing.definitions import require_unused, with_added
+from ha.client.editing.given_values import given
 from ha.client.errors import ClientError, SourceError, caused_by
 from ha.client.exit_codes import Exit
 from ha.client.proposals import Goal, Proposal, Proposer, proposes, read_cluster

@@ -22,8 +22,9 @@ from ha.client.constraints import Constraint, configured
 from ha.client.editing import failures, fence_guard, moves, references
 from ha.client.editing import restart as restarting
 from ha.client.editing.check_intervals import shorten_for_new_check
-from ha.client.editing.definitions import Value, as_text, given, require_unused, with_added
+from ha.client.editing.definitions import require_unused, with_added
 from ha.client.editing.editor import Editor
+from ha.client.editing.given_values import Value, as_text, given
 from ha.client.editing.operation_elements import Operations
 from ha.client.editing.operations import change, sets_interval
 from ha.client.editing.values import META, PARAMETERS, Values, find_pair

@@ -48,3 +48,8 @@ def test_the_map_names_exactly_the_entries_of_the_package():
     rows = re.findall(r"(?m)^    (\w+(?: \*)?(?:, \w+(?: \*)?)*)", ha.client.__doc__)
     named = re.findall(r"\w+", " ".join(rows))
     assert sorted(named) == sorted(each.name for each in pkgutil.iter_modules(ha.client.__path__))
+
+
+def test_the_events_of_the_log_are_where_the_manual_names_them():
+    offered, defining = map(importlib.import_module, ("ha.log_events", "ha.lib.log_events"))
+    assert offered.LogEvent is defining.LogEvent and offered.fields_of is defining.fields_of

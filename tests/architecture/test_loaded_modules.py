@@ -10,9 +10,19 @@ import sys
 import pytest
 
 from ha.admin import SERVERS
+from tests.architecture.test_source_files import REPOSITORY
+from tests.unit.pe.small_cib import cib, primitive
 
 RUN_HA = "from ha.cli import entry; entry.enter('ha')"
 LIST_AT_EXIT = "import atexit, sys; atexit.register(lambda: print(*sys.modules, file=sys.stderr))"
+PACKAGES_OF_ONE_THING = {
+    "ha.cib.schema",
+    "ha.cli.compat.crm_mon",
+    "ha.cli.compat.crm_resource",
+    "ha.cli.compat.crm_simulate",
+    "ha.lrm.io.systemd",
+}
+"""These packages may import their parts, because nobody uses a part alone."""
 
 
 def loaded_by(code, *arguments):
@@ -24,11 +34,33 @@ def loaded_by(code, *arguments):
 
 @pytest.mark.parametrize(
     ("line", "limit"),
-    [("--version", 45), ("--help", 45), ("cluster serve --help", 50), ("resource list --help", 500)],
+    [
+        ("--version", 30),
+        ("--help", 30),
+        ("cluster serve --help", 50),
+        ("playground exec --help", 200),
+        ("config export --help", 330),
+    ],
 )
 def test_a_verb_loads_only_a_part_of_the_product(line, limit):
     loaded = loaded_by(RUN_HA, *line.split())
     assert "ha.cli.ha.root_group" in loaded and len(loaded) <= limit
+
+
+@pytest.mark.parametrize(("line", "limit"), [("resource list", 275), ("node standby n1", 355)])
+def test_so_does_a_verb_that_reads_or_changes_the_cib(line, limit, tmp_path, monkeypatch):
+    (tmp_path / "cib.xml").write_bytes(cib(resources=primitive("app")))
+    monkeypatch.setenv("CIB_file", str(tmp_path / "cib.xml"))
+    monkeypatch.setenv("HA_ROOT", str(tmp_path))
+    loaded = loaded_by(RUN_HA, *line.split())
+    assert "ha.pe.view" in loaded and len(loaded) <= limit
+
+
+def test_the_packages_are_maps_that_load_next_to_nothing():
+    folders = (path.parent.relative_to(REPOSITORY) for path in REPOSITORY.glob("ha/**/__init__.py"))
+    packages = {".".join(folder.parts) for folder in folders} - PACKAGES_OF_ONE_THING
+    modules = loaded_by(f"import {', '.join(packages)}") - packages
+    assert len(packages) > 100 and len(modules) <= 30, sorted(modules)
 
 
 @pytest.mark.parametrize(

@@ -1,53 +1,24 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The `ha config` group, and `ha config check`."""
+"""The `ha config` group."""
 
 from __future__ import annotations
 
 import click
 
-from ha.cli.ha.config_edit import edit
-from ha.cli.ha.config_export import export, schema
-from ha.cli.ha.config_history import diff, history, restore
-from ha.cli.ha.config_suggestions import suggestions
-from ha.cli.ha.conventions import examples, output_option, root_option
-from ha.cli.ha.convert import convert
-from ha.cli.render.terminal import Styled, line, print_json
-from ha.client.check.examination import examine
-from ha.client.exit_codes import Exit
-from ha.root import Root
+from ha.cli.ha.lazy_verbs import LazyCommands
+
+VERBS = {
+    "check": ("ha.cli.ha.config_check", "check"),
+    "convert": ("ha.cli.ha.convert", "convert"),
+    "diff": ("ha.cli.ha.config_history", "diff"),
+    "edit": ("ha.cli.ha.config_edit", "edit"),
+    "export": ("ha.cli.ha.config_export", "export"),
+    "history": ("ha.cli.ha.config_history", "history"),
+    "restore": ("ha.cli.ha.config_history", "restore"),
+    "schema": ("ha.cli.ha.config_export", "schema"),
+}
 
 
-@click.group()
+@click.group(cls=LazyCommands, verbs=VERBS)
 def config() -> None:
     """Export, check, edit and restore the configuration."""
-
-
-config.add_command(convert)
-for command in (diff, edit, export, history, restore, schema):
-    config.add_command(command)
-
-
-@config.command(epilog=examples("ha config check", "CIB_file=cib.xml ha config check --output-as json"))
-@root_option
-@output_option
-def check(root: Root, as_json: bool) -> None:
-    """Check the node's files and the CIB for mistakes. Exits with 78 if there are errors.
-
-    It compares the resources with their agents' metadata, tests the tie-breaker, and checks that the deadlines of
-    ha.cf or corosync.conf, the watchdog and the cluster options fit together.
-    """
-    findings = list(examine(root))
-    errors = sum(each.severity == "error" for each in findings)
-    advice = suggestions(root)
-    if as_json:
-        print_json({"errors": errors, "warnings": len(findings) - errors, "problems": findings, "suggestions": advice})
-    else:
-        for each in findings:
-            line(Styled(f"{each.severity}:", "bad" if each.severity == "error" else "warning"), " ", each.text)
-            if each.remedy:
-                line(each.remedy, indent=4)
-        for each in advice:
-            line(f"suggestion: {each.text}")
-            line(each.remedy, indent=4)
-        line(f"errors: {errors}, warnings: {len(findings) - errors}")
-    raise SystemExit(Exit.CONFIGURATION if errors else Exit.OK)

@@ -32,7 +32,6 @@ from ha.client.fence_state import arming
 from ha.client.fencing import by_hand, devices, requests
 from ha.client.proposals import Proposer, commit, enumerate_names
 from ha.client.rehearsal.model import Survival
-from ha.client.rehearsal.pair import read_survivals
 from ha.client.source.cib import connect
 from ha.client.source.durations import DurationError, parse_duration
 from ha.root import Root
@@ -71,6 +70,8 @@ def status(form: str, root: Root) -> None:
 
 
 def _survivals(root: Root) -> Sequence[Survival]:
+    from ha.client.rehearsal.pair import read_survivals  # the other verbs need no rehearsal
+
     try:
         return read_survivals(root)
     except ClientError as error:

@@ -12,7 +12,7 @@ from ha.cli.ha.command_line import load_command
 from ha.cli.ha.conventions import Verbs
 
 
-class LazyVerbs(Verbs):
+class LazyCommands(click.Group):
     def __init__(self, *, verbs: Mapping[str, tuple[str, str]], **options: Any) -> None:
         """`verbs` has the module and the function of each verb, in the order of the help."""
         super().__init__(**options)
@@ -35,3 +35,7 @@ class LazyVerbs(Verbs):
         command = load_command(*self._verbs[name], path=(self.name, name))
         assert command.name == name, command
         self.add_command(command)
+
+
+class LazyVerbs(LazyCommands, Verbs):
+    """Such a group with the help and the error messages of `Verbs`."""

@@ -6,13 +6,13 @@ from __future__ import annotations
 import os
 import sys
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import click
 
 from ha.cli.ha import demo
 from ha.cli.ha.conventions import examples, output_option
 from ha.cli.render import json_answer, terminal
-from ha.client import configuration
 from ha.client.errors import ClientError
 from ha.heartbeat.model.ha_cf import PROFILES, Profile
 from ha.lib.escaping import printable_lines
@@ -20,6 +20,9 @@ from ha.mgmtd.service import require_libraries
 from ha.playground import cluster, control, layout, web
 from ha.playground.layout import PlaygroundError
 from ha.root import Root
+
+if TYPE_CHECKING:
+    from ha.client.configuration import Initial
 
 EXIT_FAILED = 1
 
@@ -72,6 +75,8 @@ def up(folder: Path, nodes: int, profile: Profile, cib_file: Path | None, with_w
     initial = None if cib_file is None else _read_configuration(folder, nodes, cib_file)
     place = cluster.up(folder, nodes, profile, click.echo)
     if initial is not None:
+        from ha.client import configuration  # only --cib needs it
+
         for node in place.nodes:
             configuration.store_secrets(place.root(node), initial.secrets, None)
         cluster.load_configuration(place, cluster.with_own_node_ids(place, initial.xml), str(cib_file))
@@ -81,8 +86,10 @@ def up(folder: Path, nodes: int, profile: Profile, cib_file: Path | None, with_w
         click.echo(f"open the console: {web.link(place)}")
 
 
-def _read_configuration(folder: Path, count: int, file: Path) -> configuration.Initial:
+def _read_configuration(folder: Path, count: int, file: Path) -> Initial:
     """Read the file before any node starts, so that a mistake leaves nothing running."""
+    from ha.client import configuration  # it loads YAML and the scheduler, which only --cib needs
+
     names = layout.node_names(count)
     try:
         initial = configuration.read_initial(Root(str(folder.absolute() / names[0])), file, names)

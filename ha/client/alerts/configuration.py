@@ -16,7 +16,8 @@ from msgspec.structs import replace
 from ha.client import changes
 from ha.client.check.alerts import alert_obstacles
 from ha.client.editing import references
-from ha.client.editing.definitions import given, require_unused, with_added
+from ha.client.editing.definitions import require_unused, with_added
+from ha.client.editing.given_values import given
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.proposals import Proposal, Proposer, proposes

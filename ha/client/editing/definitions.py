@@ -14,9 +14,6 @@ from ha.config.form.merging import add
 from ha.config.form.mistakes import FormError
 from ha.config.form.tree import form_of
 
-Value = str | int | float | bool
-"""What a program may give as a parameter, an attribute or an option."""
-
 
 def with_added(cib: Element, data: Mapping[str, object], catalog: Catalog) -> Element:
     """Return a new <configuration> with what `data`, a part of the YAML form, defines. Raises ClientError (78)."""
@@ -29,17 +26,3 @@ def require_unused(cib: Element, name: str) -> None:
     for element in cib.iterfind("configuration//*[@id]"):
         if element.get("id") == name and element.tag not in ("node", "acl_target", "resource_ref", "obj_ref"):
             raise ClientError(Exit.EXISTS, f"the name {name!r} is already used by a {element.tag}")
-
-
-def as_text(value: Value) -> str:
-    """Return a value as the CIB stores it. Raises ClientError (64) for a type that has no such form."""
-    if not isinstance(value, str | int | float):
-        raise ClientError(
-            Exit.USAGE, f"invalid value of type {type(value).__name__}: expected text, a number or a bool"
-        )
-    return str(value).lower() if isinstance(value, bool) else str(value)
-
-
-def given(**keys: object) -> dict[str, object]:
-    """Return the keys that have a value, spelled as in the YAML form."""
-    return {key.rstrip("_").replace("_", "-"): value for key, value in keys.items() if value not in (None, "", {})}

@@ -14,7 +14,8 @@ from lxml import etree
 from lxml.etree import _Element as Element
 
 from ha.cib.language.meta_attributes import OPERATION_META
-from ha.client.editing.definitions import Value, as_text, with_added
+from ha.client.editing.definitions import with_added
+from ha.client.editing.given_values import Value, as_text
 from ha.client.editing.operation_elements import (
     Operations,
     interval_of,

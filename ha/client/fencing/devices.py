@@ -15,7 +15,8 @@ from msgspec import Struct
 from ha.cib.language.node_names import is_same_node
 from ha.cib.language.values import integer
 from ha.client import changes, resources
-from ha.client.editing.definitions import given, require_unused, with_added
+from ha.client.editing.definitions import require_unused, with_added
+from ha.client.editing.given_values import given
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.proposals import Proposal, Proposer, proposes

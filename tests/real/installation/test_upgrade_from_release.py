@@ -6,6 +6,7 @@ from __future__ import annotations
 import json
 import shutil
 import subprocess
+import sys
 
 import pytest
 from lxml import etree
@@ -185,3 +186,24 @@ def test_no_resource_is_restarted(installation, monkeypatch, release, dc_first):
             ["newline", "stop"],
             ["newline", "start"],
         ]
+
+
+IMPORT_AFTER_INSTALLATION = """
+import os, sys
+import ha.rmd.daemon, ha.lrm.daemon
+os.replace(*sys.argv[1:])
+sys.path_importer_cache.clear()
+from ha.lrm.io.systemd import SystemBus, bus_address
+"""
+
+
+@pytest.mark.parametrize("direction", ["upgrade", "going back"])
+def test_a_running_lrmd_can_meet_its_first_systemd_unit_before_the_reload(tmp_path, direction):
+    """lrmd loads its D-Bus client late, and then finds the files of the other release."""
+    unpack_release(LAST_RELEASE, tmp_path / "old")
+    running, installed = (tmp_path / "old", SOURCE) if direction == "upgrade" else (SOURCE, tmp_path / "old")
+    (tmp_path / "current").symlink_to(running)
+    (tmp_path / "next").symlink_to(installed)
+    command = [sys.executable, "-P", "-c", IMPORT_AFTER_INSTALLATION, tmp_path / "next", tmp_path / "current"]
+    done = subprocess.run(command, env={"PYTHONPATH": str(tmp_path / "current")}, capture_output=True, check=False)
+    assert (done.returncode, done.stderr) == (0, b"")

@@ -19,6 +19,7 @@ from pathlib import Path
 
 from ha.cli import entry
 from ha.cli.ha.cluster import VERBS as CLUSTER_VERBS
+from ha.cli.ha.config import VERBS as CONFIG_VERBS
 from ha.cli.ha.node import VERBS as NODE_VERBS
 from ha.cli.ha.resource import VERBS as RESOURCE_VERBS
 from ha.cli.ha.root_group import LazyGroup
@@ -30,8 +31,10 @@ PLAIN_CALL = re.compile(r"ha((?: [\w=:/.,@%+-]+)+)(?: +#.*)?")
 """A command line of `ha` in which a shell would only split the words and drop the comment."""
 
 _FORKS = multiprocessing.get_context("forkserver")
-_TABLES = (LazyGroup.COMMANDS, CLUSTER_VERBS, NODE_VERBS, RESOURCE_VERBS)
-_FORKS.set_forkserver_preload([__name__, *(module for table in _TABLES for module, *_ in table.values())])
+_TABLES = (LazyGroup.COMMANDS, CLUSTER_VERBS, CONFIG_VERBS, NODE_VERBS, RESOURCE_VERBS)
+_FORKS.set_forkserver_preload(
+    [__name__, "ha.client.rehearsal.pair", *(module for table in _TABLES for module, *_ in table.values())]
+)
 
 
 def run_ha(
