@@ -177,9 +177,15 @@ def change_address_of_n3(story):
     story.serve_from("n3")
 
 
+def logins_on(story, node):
+    return int(story.run("journalctl --sync; journalctl -u ssh | grep Accepted | wc -l", node))
+
+
 def remove(story, node):
+    logins = logins_on(story, node)
     with story.moving():
         output = story.run(f"ha cluster remove-node {node} --yes")
+    assert logins_on(story, node) == logins + 1
     machine = story.cluster[story.machine_of.pop(node)]
     assert not machine.path("/etc/ha.d/ha.cf").exists() and not machine.processes("ha-*")
     listed = json.loads(story.run("ha node list --output-as json"))
