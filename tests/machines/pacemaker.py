@@ -10,6 +10,8 @@ from tests.lab.stacks import Pacemaker
 from tests.machines.cluster import SYSTEMCTL, TIMEOUT_S, TOKEN_ROUNDS, booted
 
 ALPHA = "n1"
+START_PCSD = f"echo PCSD_WORKER_COUNT=1 >>/etc/default/pcsd && {SYSTEMCTL} enable --now pcsd"
+"""By default pcsd starts ten workers, and each loads all of pcs."""
 REPLICA = """#!/bin/sh
 # Like a database's agent: its promotion score comes from the recurring monitor alone.
 state=/run/replica

@@ -10,7 +10,8 @@ import pytest
 
 from tests.lab.machines import images
 from tests.machines import services
-from tests.machines.cluster import SYSTEMCTL, TOKEN_ROUNDS, booted
+from tests.machines.cluster import TOKEN_ROUNDS, booted
+from tests.machines.pacemaker import START_PCSD
 
 DEVICE = " ".join(f"{name}='{value}'" for name, value in services.DEVICE.items())
 KICK = """import ctypes, glob
@@ -150,7 +151,7 @@ def stop(cluster, command):
 
 def set_up_with_pcs(cluster):
     cluster.run_on_all("ha commands switch && echo hacluster:for-this-lab | chpasswd")
-    cluster.run_on_all(f"{SYSTEMCTL} enable --now pcsd")
+    cluster.run_on_all(START_PCSD)
     cluster.run_on_all("rm /etc/corosync/corosync.conf")  # Debian's example, which pcs takes for a cluster
     cluster.run("n1", f"pcs host auth {' '.join(cluster.nodes)} -u hacluster -p for-this-lab")
     nodes = " ".join(f"{name} addr={cluster[name].address}" for name in cluster.nodes)
