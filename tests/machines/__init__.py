@@ -6,16 +6,18 @@ and a run after a change of the product builds the package again. A test looks l
 
     @pytest.mark.parametrize("layer", MAINLY_BUILT_IN)   # the gate leaves corosync to the release check
     def test_restart(shared, layer):
-        with shared.running(layer) as cluster:           # three machines, with the services of services.py
+        with shared as cluster:                          # three machines, with the services of services.py
             with cluster.disturbing("n1"):               # resources may stop on n1; waits for the cluster at the end
                 cluster["n1"].run("systemctl restart heartbeat")
 
+Other tests use that cluster before and afterwards. `@pytest.mark.cluster("corosync", nodes=2)` asks for another kind.
 `running(layer, count=2)` gives a test a cluster of its own, and `booted(image)` machines without a cluster. At its end
 each test checks that no healthy node was fenced, that no resource stopped without a cause or ran twice, and that no
 operation ran into its timeout.
 
 cluster    sets up and operates a cluster
-shared     clusters that the tests of one file use one after another
+shared     clusters that tests use one after another
+baseline   makes such a cluster as new for the next test
 cases      the cluster layers and earlier releases as parameters, and which of them the gate runs
 witness    what really happened, and the rules that hold in every test
 services   the resources of most tests

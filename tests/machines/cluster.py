@@ -101,7 +101,7 @@ class Cluster:
     def start(self, layer: str, names: Iterable[str] | None = None) -> None:
         """Start new nodes, and enable them at boot."""
         if layer == "corosync":
-            self.run_on_all(f"{SYSTEMCTL} enable corosync && systemctl restart corosync", names)
+            self.run_on_all(f"{SYSTEMCTL} enable --no-reload corosync && systemctl restart corosync", names)
         self.run_on_all(f"{SYSTEMCTL} enable --now heartbeat", names)
 
     def add_services(self) -> None:

@@ -44,8 +44,8 @@ esac
 
 
 @pytest.mark.parametrize("layer", MAINLY_BUILT_IN)
-def test_a_device_that_does_not_list_the_dc_is_skipped_and_the_next_dc_sends_the_alert(layer):
-    with running(layer) as cluster:
+def test_a_device_that_does_not_list_the_dc_is_skipped_and_the_next_dc_sends_the_alert(shared, layer):
+    with shared as cluster:
         dc = cluster.status("n1")["dc"]
         other = next(name for name in cluster.nodes if name != dc)
         elsewhere = services.DEVICE | {"pcmk_host_map": "n1:7;n2:8;n3:9", "pcmk_host_check": "dynamic-list"}
@@ -84,6 +84,7 @@ def test_a_device_that_does_not_list_the_dc_is_skipped_and_the_next_dc_sends_the
         cluster.run(other, f"grep -q 'the device does not list {dc}' /var/log/heartbeat/ha-log")
         cluster.run(other, f"grep -q 'liar on .* but {dc} is still running' /var/log/heartbeat/ha-log")
         assert f"{dc} 0" in cluster.run(other, "cat /lab/pages").splitlines()
+        cluster.run(other, "userdel --force bob && userdel --force eve")
 
 
 def add_devices_with_a_fixed_port(cluster, *ports):
@@ -101,8 +102,8 @@ def add_devices_with_a_fixed_port(cluster, *ports):
     cluster.settle()
 
 
-def test_a_device_whose_fixed_port_is_another_node_does_not_fence_the_target():
-    with running("heartbeat") as cluster, cluster.disturbing(*cluster.nodes):
+def test_a_device_whose_fixed_port_is_another_node_does_not_fence_the_target(shared):
+    with shared as cluster, cluster.disturbing(*cluster.nodes):
         add_devices_with_a_fixed_port(cluster, "n2", "n3", "n1")
         boots = cluster["n3"].boots
         cluster.to_be_fenced.append("n3")
@@ -144,8 +145,9 @@ def reboot_n1_until_the_outlet_of_n2_is_off(cluster):
 
 
 @pytest.mark.parametrize("layer", MAINLY_BUILT_IN)
-def test_the_last_node_starts_alone_only_with_proof_and_fences_itself_after_a_failed_stop(layer):
-    with running(layer, count=2) as cluster:
+@pytest.mark.cluster(nodes=2, is_spoiled_after=True)
+def test_the_last_node_starts_alone_only_with_proof_and_fences_itself_after_a_failed_stop(shared, layer):
+    with shared as cluster:
         cluster.run("n1", "ha resource set power --meta detect-power-off=true && ha fencing drill")
         with cluster.disturbing("n1", "n2", without=["n2"]):
             cluster.run("n2", f"systemctl stop {layer}")

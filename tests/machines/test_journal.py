@@ -4,8 +4,10 @@
 import json
 from collections import Counter
 
+import pytest
+
 from tests.lab.hosts import wait_until
-from tests.machines.cluster import TIMEOUT_S, booted, image_for, running
+from tests.machines.cluster import TIMEOUT_S, booted, image_for
 
 WARNING, NOTICE = 4, 5
 CHATTY_AGENT = """#!/bin/sh
@@ -37,8 +39,9 @@ def await_monitors(machine):
     wait_until(lambda: machine.run("cat /run/chatty", check=False).stdout.count("monitor") > 5, TIMEOUT_S, every=0.5)
 
 
-def test_the_journal_has_the_clusters_events_and_nothing_from_an_idle_node():
-    with running("heartbeat", count=2) as cluster:
+@pytest.mark.cluster(nodes=2)
+def test_the_journal_has_the_clusters_events_and_nothing_from_an_idle_node(shared):
+    with shared as cluster:
         for machine in cluster.machines:
             machine.write("/usr/lib/ocf/resource.d/lab/chatty", CHATTY_AGENT)
             machine.run("chmod +x /usr/lib/ocf/resource.d/lab/chatty")

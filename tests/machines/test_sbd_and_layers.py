@@ -6,9 +6,11 @@ No machine may reach a watchdog or a shared disk, so scripts stand in for sbd an
 
 from __future__ import annotations
 
+import pytest
+
 from tests.documents import REPOSITORY
 from tests.lab.hosts import wait_until
-from tests.machines.cluster import TIMEOUT_S, running
+from tests.machines.cluster import TIMEOUT_S
 from tests.machines.services import DEVICE
 
 ALPHA = "n1"
@@ -51,8 +53,9 @@ def replace_power_switch_by_sbd(cluster):
         cluster.run(ALPHA, "ha fencing delete power")
 
 
-def test_a_node_that_loses_its_sbd_disk_is_fenced_and_its_services_move():
-    with running("heartbeat") as cluster:
+@pytest.mark.cluster(is_spoiled_after=True)
+def test_a_node_that_loses_its_sbd_disk_is_fenced_and_its_services_move(shared):
+    with shared as cluster:
         replace_power_switch_by_sbd(cluster)
         for command in ("ha config check", "ha fencing drill"):
             output = " ".join(cluster.run(ALPHA, f"! {command}").split())
@@ -81,9 +84,10 @@ def test_a_node_that_loses_its_sbd_disk_is_fenced_and_its_services_move():
         assert cluster.group_node() != node
 
 
-def test_a_cluster_on_corosync_moves_to_the_built_in_layer_without_stopping_resources():
+@pytest.mark.cluster("corosync", is_spoiled_after=True)
+def test_a_cluster_on_corosync_moves_to_the_built_in_layer_without_stopping_resources(shared):
     rack = "crm_attribute --node n2 --name rack"
-    with running("corosync") as cluster:
+    with shared as cluster:
         cluster.run(ALPHA, f"{rack} --update seven && echo 'initdead 77' >>/etc/ha.d/ha.cf")
         cluster.remove_token_rounds()
         events = cluster.machines.events()

@@ -43,11 +43,15 @@ def check_that_a_power_cut_ends_the_grant(cluster):
     cluster.check_services()
 
 
-def test_a_grant_does_not_survive_a_power_cut():
-    with running("heartbeat", count=2) as cluster:
+@pytest.mark.cluster(nodes=2)
+def test_a_grant_does_not_survive_a_power_cut(shared):
+    with shared as cluster:
         make_a_site(cluster)
         cluster.settle()
         check_that_a_power_cut_ends_the_grant(cluster)
+        with cluster.disturbing():
+            cluster.run("n1", f"cibadmin --delete --xml-text '{NEEDS_TICKET}'")
+            cluster.run("n1", "crm_ticket --ticket main --cleanup --force && ha web token revoke watcher")
 
 
 @pytest.mark.release  # The gate has the test above, and a ticket in the upgrade of test_upgrades.py.

@@ -33,7 +33,7 @@ def crmd_pids(cluster, names):
 
 @pytest.mark.parametrize("layer", MAINLY_BUILT_IN)
 def test_a_node_stops_and_finds_a_service_that_was_started_by_hand(shared, layer):
-    with shared.running(layer) as cluster:
+    with shared as cluster:
         node = cluster.group_node()
         with cluster.disturbing(node, without=[node]):
             cluster.run(node, "systemctl stop heartbeat")
@@ -52,7 +52,7 @@ def test_a_node_stops_and_finds_a_service_that_was_started_by_hand(shared, layer
 
 @pytest.mark.parametrize("layer", LAYERS)
 def test_a_node_reloads(shared, layer):
-    with shared.running(layer) as cluster:
+    with shared as cluster:
         node = cluster.group_node()
         before = crmd_pids(cluster, [node])
         with cluster.disturbing():
@@ -72,19 +72,19 @@ def moving_the_group(cluster):
 @pytest.mark.release  # In the gate, a node stops and starts, and corosync restarts it.
 @pytest.mark.parametrize("layer", LAYERS)
 def test_a_node_restarts(shared, layer):
-    with shared.running(layer) as cluster, moving_the_group(cluster) as node:
+    with shared as cluster, moving_the_group(cluster) as node:
         cluster.run(node, "systemctl restart heartbeat")
 
 
 @pytest.mark.parametrize("layer", LAYERS)
 def test_a_node_reboots(shared, layer):
-    with shared.running(layer) as cluster, moving_the_group(cluster) as node:
+    with shared as cluster, moving_the_group(cluster) as node:
         cluster[node].reboot()
 
 
 @pytest.mark.parametrize("layer", LAYERS)
 def test_a_node_crashes(shared, layer):
-    with shared.running(layer) as cluster:
+    with shared as cluster:
         node = cluster.group_node()
         with cluster.disturbing():
             cluster.cut_power(node)
@@ -99,8 +99,9 @@ def test_a_node_crashes(shared, layer):
         pytest.param("systemctl restart corosync", id="restart", marks=pytest.mark.release),
     ],
 )
+@pytest.mark.cluster("corosync")
 def test_corosync_restarts(shared, command):
-    with shared.running("corosync") as cluster, moving_the_group(cluster) as node:
+    with shared as cluster, moving_the_group(cluster) as node:
         before = cluster.run(node, "pidof corosync")
         cluster.run(node, command)
         assert cluster.run(node, "pidof corosync") != before
@@ -109,7 +110,7 @@ def test_corosync_restarts(shared, command):
 @pytest.mark.release  # A rare coincidence. The gate stops and starts units in every other test.
 def test_a_unit_stops_and_starts_while_systemd_executes_itself_again(shared):
     drop_in, generator = "/etc/systemd/system/shop.service.d/slow.conf", "/etc/systemd/system-generators/slow"
-    with shared.running("heartbeat") as cluster:
+    with shared as cluster:
         node = cluster.group_node()
         cluster[node].write(drop_in, SLOW_STEPS)
         cluster[node].write(generator, SLOW_GENERATOR, 0o755)
@@ -126,7 +127,7 @@ def test_a_unit_stops_and_starts_while_systemd_executes_itself_again(shared):
 @pytest.mark.release  # The gate reloads one node above, and all of them in an upgrade.
 @pytest.mark.parametrize("layer", LAYERS)
 def test_all_nodes_reload(shared, layer):
-    with shared.running(layer) as cluster:
+    with shared as cluster:
         before = crmd_pids(cluster, cluster.nodes)
         with cluster.disturbing():
             for node in cluster.nodes:
@@ -145,7 +146,7 @@ def stop_and_start(cluster, stop, start):
 @pytest.mark.release  # In the gate, `ha cluster` stops and starts all nodes, and all nodes reboot.
 @pytest.mark.parametrize("layer", LAYERS)
 def test_all_nodes_stop_and_start(shared, layer):
-    with shared.running(layer) as cluster:
+    with shared as cluster:
         stop_and_start(
             cluster,
             lambda: cluster.run_on_all("systemctl stop heartbeat"),
@@ -155,7 +156,7 @@ def test_all_nodes_stop_and_start(shared, layer):
 
 @pytest.mark.parametrize("layer", MAINLY_BUILT_IN)
 def test_one_command_stops_and_starts_all_nodes(shared, layer):
-    with shared.running(layer) as cluster:
+    with shared as cluster:
         not_the_dc = max(set(cluster.nodes) - {cluster.status("n1")["dc"]})
         stop_and_start(
             cluster,
@@ -167,14 +168,14 @@ def test_one_command_stops_and_starts_all_nodes(shared, layer):
 @pytest.mark.release  # In the gate, `ha cluster` stops and starts all nodes, and all nodes reboot.
 @pytest.mark.parametrize("layer", LAYERS)
 def test_all_nodes_restart(shared, layer):
-    with shared.running(layer) as cluster, cluster.disturbing(*cluster.nodes):
+    with shared as cluster, cluster.disturbing(*cluster.nodes):
         cluster.run_on_all("systemctl restart heartbeat")
 
 
 @pytest.mark.parametrize("layer", MAINLY_BUILT_IN)
 def test_all_nodes_reboot(shared, layer):
     drop_in = "/etc/systemd/system/database.service.d/late.conf"
-    with shared.running(layer) as cluster, ThreadPoolExecutor() as pool:
+    with shared as cluster, ThreadPoolExecutor() as pool:
         for machine in cluster.machines:
             machine.write(drop_in, LATE_IN_THE_BOOT)
         cluster.run_on_all("systemctl daemon-reload")
@@ -184,7 +185,7 @@ def test_all_nodes_reboot(shared, layer):
 
 
 def test_a_node_stops_while_it_probes_a_stopped_service(shared):
-    with shared.running("heartbeat", is_spoiled_after=True) as cluster:
+    with shared as cluster:
         for machine in cluster.machines:
             machine.write("/usr/lib/ocf/resource.d/lab/slow", SLOW_PROBE, 0o755)
         node = max(set(cluster.nodes) - {cluster.group_node()})
@@ -193,10 +194,18 @@ def test_a_node_stops_while_it_probes_a_stopped_service(shared):
             cluster.run(node, f"{create} && systemctl stop heartbeat", timeout_s=60)
         cluster.check_services(without=[node])
 
+        cluster.run(cluster.group_node(), """cibadmin --delete --xml-text '<primitive id="slow"/>'""")
+        with cluster.disturbing():
+            cluster.run(node, "systemctl start heartbeat")
 
+
+@pytest.mark.cluster("corosync")
 def test_a_node_stops_with_its_corosync(shared):
-    with shared.running("corosync", is_spoiled_after=True) as cluster:
+    with shared as cluster:
         node = cluster.group_node()
         with cluster.disturbing(node, without=[node]):
             cluster.run(node, "systemctl stop corosync && ! systemctl is-active heartbeat")
         cluster.check_services(without=[node])
+
+        with cluster.disturbing():
+            cluster.run(node, "systemctl start heartbeat")

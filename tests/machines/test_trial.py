@@ -3,13 +3,16 @@
 
 import re
 
+import pytest
+
 from tests.lab.hosts import wait_until
-from tests.machines.cluster import TIMEOUT_S, running
+from tests.machines.cluster import TIMEOUT_S
 from tests.real.support.failing_agent import AGENT, PATH
 
 
-def test_a_resource_that_cannot_stop_is_blocked_and_the_way_out_fences_nobody():
-    with running("corosync", count=2) as cluster:
+@pytest.mark.cluster("corosync", nodes=2)
+def test_a_resource_that_cannot_stop_is_blocked_and_the_way_out_fences_nobody(shared):
+    with shared as cluster:
 
         def refused(line, code):
             done = cluster["n1"].run(f"ha resource {line}", check=False, timeout=TIMEOUT_S)

@@ -7,7 +7,7 @@ from ha.lib.log_events import FencingFailed
 from tests.lab.hosts import wait_until
 from tests.machines import services
 from tests.machines.cases import LAYERS
-from tests.machines.cluster import INSTALL, TIMEOUT_S, booted, deliver_package, image_for, running
+from tests.machines.cluster import INSTALL, TIMEOUT_S, booted, deliver_package, image_for
 from tests.machines.key_rotation import await_locked_out, interrupt_rotation
 from tests.machines.witness import logged_events
 
@@ -38,8 +38,9 @@ def events_since(cluster, count):
 
 
 @pytest.mark.parametrize("layer", LAYERS)
-def test_the_survivor_keeps_and_restarts_its_services_while_it_cannot_fence(layer):
-    with running(layer, count=2) as cluster:
+@pytest.mark.cluster(nodes=2)
+def test_the_survivor_keeps_and_restarts_its_services_while_it_cannot_fence(shared, layer):
+    with shared as cluster:
         survivor = cluster.group_node()
         (idle,) = set(cluster.nodes) - {survivor}
         count = len(cluster.machines.events())
@@ -96,8 +97,9 @@ def split_with_working_fencing(cluster, dc, other):
     cluster[other].await_boot(after=boots)
 
 
-def test_in_a_split_the_dc_fences_its_peer_and_takes_over():
-    with running("heartbeat", count=2) as cluster:
+@pytest.mark.cluster(nodes=2)
+def test_in_a_split_the_dc_fences_its_peer_and_takes_over(shared):
+    with shared as cluster:
         place_one_on_each(cluster)
         dc = cluster.status(OLD)["dc"]
         (other,) = set(cluster.nodes) - {dc}

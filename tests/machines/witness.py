@@ -43,6 +43,11 @@ class Witness:
         self._allowed_until_ms: dict[str, float] = {}
         """For each node, the Unix time until which stops were last allowed. logd may write such a stop later."""
 
+    def forget_faults(self) -> None:
+        """Stop excusing the faults of the last test. The logs that show them must have been cleared."""
+        for excused in (self.unfenceable, self.hanging, self.frozen_units):
+            excused.clear()
+
     def check_stops(self, allowed_on: Collection[str] = ()) -> None:
         """Assert that since the last call resources have stopped only on these nodes."""
         stops = Counter((each.host, each.resource) for each in self.machines.events() if each.action == "stop")
