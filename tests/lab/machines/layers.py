@@ -69,6 +69,9 @@ def cached(name: str, sources: list[bytes], build: Callable[[Path], None]) -> Pa
     """Return the cache's folder for these sources. If it is missing, `build` fills an empty folder first."""
     digest = hashlib.sha256(b"".join(hashlib.sha256(source).digest() for source in sources)).hexdigest()[:12]
     folder = CACHE / f"{name}.{digest}"
+    if folder.exists():  # The lock may be held for minutes, by the build of a layer with other sources.
+        os.utime(folder)
+        return folder
     CACHE.mkdir(mode=0o700, parents=True, exist_ok=True)  # The layers hold set-user-id programs.
     with (CACHE / f"{name}-lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
