@@ -13,8 +13,9 @@ from tests.real.support.cluster import TestCluster
 from tests.real.support.mgmtd_server import Mgmtd
 from tests.real.support.waiting import SLOWNESS
 
-CHROMIUM = shutil.which("chromium") or shutil.which("chromium-browser")
-NO_CHROMIUM = "the console's tests need Chromium (Debian: apt-get install chromium)"
+CHROMIUM = shutil.which("chromium-headless-shell") or shutil.which("chromium") or shutil.which("chromium-browser")
+"""The headless shell has the same engine, and does not spend time on a browser's own user interface."""
+NO_CHROMIUM = "the console's tests need Chromium (Debian: apt-get install chromium-headless-shell)"
 TIMEOUT_MS = 45_000 * SLOWNESS
 DESCRIPTION = "<script>alert(1)</script> & <b>address</b>"
 CONFIGURATION = f"""
