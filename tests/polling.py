@@ -13,6 +13,11 @@ PAUSE_PER_ATTEMPT = 9
 """The pause as a multiple of the time that the last attempt took, so that a poll uses about a tenth of a processor."""
 
 
+def is_in_a_test() -> bool:
+    """Return False in a benchmark or another program that reports times, and so must look often."""
+    return "PYTEST_CURRENT_TEST" in os.environ
+
+
 def pause_s(*, least_s: float, attempt_s: float, waited_s: float) -> float:
     """Return the time until the next attempt. A quick condition is polled often, and one that runs a command is not.
 
@@ -34,4 +39,4 @@ def attempts(timeout_s: float, least_s: float) -> Iterator[None]:
             return
         after = time.monotonic()
         backed_off_s = pause_s(least_s=least_s, attempt_s=after - before, waited_s=after - began)
-        select.select([], [], [], backed_off_s if "PYTEST_CURRENT_TEST" in os.environ else least_s)
+        select.select([], [], [], backed_off_s if is_in_a_test() else least_s)

@@ -6,6 +6,7 @@ Our tools have the same options and output as Pacemaker's, so most of the lab's 
 
 from __future__ import annotations
 
+import contextlib
 import os
 import select
 import signal
@@ -19,6 +20,8 @@ from typing import Any
 from ha.client.source.log_lines import lines_of
 from ha.client.timeline.events import recognise
 from tests.lab import measure, stacks
+from tests.lab.hosts import wait_until
+from tests.polling import is_in_a_test
 
 HOUSE = Path(__file__).resolve().parents[2]
 COMMANDS = HOUSE / ".venv" / "bin"
@@ -58,6 +61,8 @@ exit 0
 KEYS = f"auth 1\n1 chacha20-poly1305 {os.urandom(32).hex()}\n"
 """As `ha cluster init` makes them."""
 LOG_TAIL_BYTES = 50_000
+TOOLSD_SOCKET = "/run/heartbeat/toolsd.sock"
+TOOLSD_TIMEOUT_S = 10
 
 BOOT_ANEW = """[ -e /run/boot_id ] || {
 cat /proc/sys/kernel/random/uuid > /run/boot_id && mount --bind /run/boot_id /proc/sys/kernel/random/boot_id; }"""
@@ -74,6 +79,12 @@ def prepare() -> bool:
         return False
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(128 + signal.SIGTERM))
     return True
+
+
+def await_toolsd(hosts: Sequence[Any]) -> None:
+    """Give starting nodes some time to serve commands. Until then, each poll of their status would start Python."""
+    with contextlib.suppress(TimeoutError):  # The caller's own wait decides. Release 0.1.0 has no toolsd.
+        wait_until(lambda: all(host.path(TOOLSD_SOCKET).exists() for host in hosts), TOOLSD_TIMEOUT_S, every=0.1)
 
 
 def add_fence_device(lab: Any) -> None:
@@ -145,6 +156,11 @@ class Ours(stacks.Pacemaker):
 
     def stop(self, host: Any) -> None:
         host.run([str(COMMANDS / "rmd"), "--stop"], timeout=120)
+
+    def wait_ready(self, hosts: Any = None, timeout: float = 120) -> float:
+        if is_in_a_test():
+            await_toolsd(hosts or self.lab.on())
+        return super().wait_ready(hosts, timeout)
 
     def configure(self) -> None:
         super().configure()

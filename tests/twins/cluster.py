@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from tests.bench.corosync_stack import OursOnCorosync
-from tests.bench.lab_stack import BOOT_ANEW, COMMANDS, Ours
+from tests.bench.lab_stack import BOOT_ANEW, COMMANDS, Ours, await_toolsd
 from tests.lab import remoted, stacks
 from tests.lab.hosts import Host, Lab, LabError, Process, wait_until
 from tests.twins import status
@@ -114,6 +114,8 @@ class Cluster:
             found = self.status(observer)
             return status.dc_of(found) if found is not None and set(self.lab.hosts) <= status.online(found) else ""
 
+        if self._is_ours:
+            await_toolsd(list(self.lab))
         return self.lab[wait_until(dc_of_all, FORMATION_TIMEOUT_S, every=0.3, what="the cluster forms")]
 
     # Power -----------------------------------------------------------------------------------------------------------

@@ -15,6 +15,7 @@ import shutil
 import pytest
 
 from tests.bench.corosync_stack import OursOnCorosync
+from tests.bench.lab_stack import await_toolsd
 from tests.lab.hosts import Lab, now, wait_until
 from tests.real.programs.lab_chaos import ACKNOWLEDGED, Judge, Rack
 from tests.real.support.corosync_host import NEEDS_COROSYNC
@@ -139,6 +140,7 @@ class Cluster:
         self.network.heal()
         self.rack.mend()
         self.rack.switch_on()
+        await_toolsd(list(self.lab))
         for host in self.lab:
             self.wait_for_members(host, self.lab.hosts)
         self.stack.wait_idle()

@@ -12,10 +12,13 @@ import time
 from collections.abc import Callable
 from typing import Any
 
+from tests.polling import is_in_a_test
 from tests.real.support.waiting import wait_for
 
 ATTEMPT_TIMEOUT_S = 1.0
 PAUSE_S = 0.03
+TEST_PAUSE_S = 0.3
+"""Each attempt starts a program, and no test asserts the length of a gap."""
 PATIENCE_S = 180
 WRITTEN = "written"
 
@@ -37,7 +40,7 @@ class Client(threading.Thread):
 
     def run(self) -> None:
         for number in itertools.count(1):
-            if self._ended.wait(PAUSE_S):
+            if self._ended.wait(TEST_PAUSE_S if is_in_a_test() else PAUSE_S):
                 return
             if self._write(number):
                 self.acknowledged[number] = time.monotonic()
