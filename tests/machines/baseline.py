@@ -59,6 +59,7 @@ class Baseline:
             self._configure(self._configuration.replace("<constraints/>", f"<constraints>{locations}</constraints>"))
         if self._section("configuration") != self._configuration:
             self._configure(self._configuration)
+        self._first.run("crm_resource --refresh")  # The DC would add up the restarts of several tests to a warning.
         self.cluster.settle()
 
     def _configure(self, xml: str) -> None:
