@@ -64,7 +64,7 @@ def test_the_packages_are_maps_that_load_next_to_nothing():
 
 
 @pytest.mark.parametrize(
-    ("module", "limit"), [(SERVERS["nodes"], 420), (SERVERS["rotation"], 130), ("ha.drill.job", 170)]
+    ("module", "limit"), [(SERVERS["nodes"], 290), (SERVERS["rotation"], 130), ("ha.drill.job", 170)]
 )
 def test_so_does_a_process_that_a_command_starts_on_each_node(module, limit):
     loaded = loaded_by(f"import {module}")
