@@ -48,10 +48,10 @@ def test_a_verb_loads_only_a_part_of_the_product(line, limit):
 
 
 @pytest.mark.parametrize(("line", "limit"), [("resource list", 275), ("node standby n1", 355)])
-def test_so_does_a_verb_that_reads_or_changes_the_cib(line, limit, tmp_path, monkeypatch):
+def test_so_does_a_verb_that_reads_or_changes_the_cib(line, limit, tmp_path, short_path, monkeypatch):
     (tmp_path / "cib.xml").write_bytes(cib(resources=primitive("app")))
     monkeypatch.setenv("CIB_file", str(tmp_path / "cib.xml"))
-    monkeypatch.setenv("HA_ROOT", str(tmp_path))
+    monkeypatch.setenv("HA_ROOT", str(short_path))
     loaded = loaded_by(RUN_HA, *line.split())
     assert "ha.pe.view" in loaded and len(loaded) <= limit
 
