@@ -7,8 +7,13 @@ any sign, as after a fencing, and a step whose answer is missing may have run.
 Rule. A Ping precedes each call on a kept connection. If it gets no answer, the call goes over a new connection. A call
 that has been sent is never sent again.
 
-There is no such connection to a node of release 0.4.0 or earlier, to one whose `ha` does not start, or through a remote
-shell that collects all input or output before it passes that on. The caller then logs in for each step.
+The caller logs in for each step instead in these cases:
+
+* The node has release 0.4.0 or earlier, or its `ha` does not start.
+* The remote shell gives sh a terminal, which would echo and alter the calls.
+* The remote shell runs under timeout(1), whose limit is meant for one step.
+* A first login is silent until its input and all other connections have ended. The remote shell may collect its input
+  or output, or allow only one login at a time. From then on, no connection is kept to any node.
 """
 
 from __future__ import annotations
@@ -17,6 +22,7 @@ import contextlib
 import os
 import shlex
 import subprocess
+import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 
@@ -33,7 +39,9 @@ LOGIN_WAIT_S = 15
 START_TIMEOUT_S = 30
 EXIT_WAIT_S = 2
 
-_GREET = f"printf %s {shlex.quote(encode(Ready()).decode())}\n".encode()
+_READY = shlex.quote(encode(Ready()).strip().decode())
+_GREET = f"[ ! -t 0 ] || exit 1; echo; echo {_READY}\n".encode()
+"""It is one line, so that a terminal's echo of it is not taken for the answer."""
 _START = f"exec ha cluster serve {CONNECTION}\n".encode()
 
 
@@ -68,16 +76,18 @@ class _Connection:
         os.set_blocking(self._input.fileno(), False)
         self._wire: Wire[Answer] = Wire(output.fileno(), self._input.fileno(), Answer)
 
-    def log_in(self, timeout_s: float, *, may_collect: bool) -> bool:
-        """Wait for an answer of sh. Return False if that has come only after the end of the input."""
-        deadline = time.monotonic() + timeout_s
+    def log_in(self, timeout_s: float) -> bool:
+        """Wait for an answer of sh. Return False if it has not come yet."""
         try:
-            self._exchange(_GREET, min(LOGIN_WAIT_S, timeout_s / 2) if may_collect else timeout_s)
+            self._exchange(_GREET, timeout_s)
         except TimeoutError:
-            self.end_input()
-            self._receive(deadline)
             return False
         return True
+
+    def await_late_login(self, deadline: float) -> None:
+        """End the input, and go on waiting for that answer."""
+        self.end_input()
+        self._receive(deadline)
 
     def start_server(self, timeout_s: float) -> bool:
         """Replace sh with the process of `serving`. Return False if the node cannot start that."""
@@ -145,6 +155,10 @@ class Connections:
         self._idle: dict[tuple[str, ...], _Connection] = {}
         self._can_connect: dict[tuple[str, ...], bool] = {}
         """Has no entry before the first successful login."""
+        self._stalled: set[tuple[str, ...]] = set()
+        """The lines whose first login is late, or has succeeded late. While there is one, no connection is kept."""
+        self._lock = threading.Lock()
+        """Guards `_idle`."""
 
     def call(
         self, line: Sequence[str], call: Call, on_output: Callable[[Output], None], timeout_s: float
@@ -163,7 +177,8 @@ class Connections:
 
     def close(self) -> None:
         """End all connections, and wait briefly for their processes."""
-        connections, self._idle = self._idle.values(), {}
+        with self._lock:
+            connections, self._idle = self._idle.values(), {}
         for connection in connections:
             connection.end_input()
         deadline = time.monotonic() + EXIT_WAIT_S
@@ -173,11 +188,13 @@ class Connections:
     @contextlib.contextmanager
     def _borrowed(self, line: tuple[str, ...], timeout_s: float) -> Iterator[_Connection | None]:
         """Yield a connection that has just answered, or None. After an exception it is closed, as it may be busy."""
-        if self._can_connect.get(line) is False:
+        if self._stalled or self._can_connect.get(line) is False or os.path.basename(line[0]) == "timeout":
             yield None
             return
         with contextlib.ExitStack() as cleanup:
-            if connection := self._idle.pop(line, None):
+            with self._lock:
+                connection = self._idle.pop(line, None)
+            if connection is not None:
                 cleanup.callback(connection.close)
             if connection is None or not connection.is_alive(timeout_s):
                 cleanup.close()
@@ -190,15 +207,33 @@ class Connections:
                     yield None
                     return
             yield connection
-            if self._idle.setdefault(line, connection) is connection:
-                cleanup.pop_all()
+            with self._lock:
+                if not self._stalled and self._idle.setdefault(line, connection) is connection:
+                    cleanup.pop_all()
 
     def _open(self, line: tuple[str, ...], connection: _Connection, timeout_s: float) -> bool:
         try:
-            is_interactive = connection.log_in(timeout_s, may_collect=line not in self._can_connect)
+            is_interactive = self._log_in(line, connection, timeout_s)
         except _Lost as lost:
             if not lost.is_refusal:
                 raise
             return False  # a forced command may refuse sh, and still allow the step
         self._can_connect[line] = is_open = is_interactive and connection.start_server(timeout_s)
         return is_open
+
+    def _log_in(self, line: tuple[str, ...], connection: _Connection, timeout_s: float) -> bool:
+        """Return False if sh has answered only after the end of its input and of the other connections."""
+        deadline = time.monotonic() + timeout_s
+        is_first = line not in self._can_connect
+        if connection.log_in(min(LOGIN_WAIT_S, timeout_s / 2) if is_first else timeout_s):
+            return True
+        if not is_first:
+            raise TimeoutError
+        self._stalled.add(line)
+        self.close()
+        try:
+            connection.await_late_login(deadline)
+        except (_Lost, TimeoutError):
+            self._stalled.discard(line)  # the node is unreachable, which shows nothing about the remote shell
+            raise
+        return False

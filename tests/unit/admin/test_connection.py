@@ -148,6 +148,35 @@ def test_so_does_a_remote_shell_that_cannot_keep_a_connection(shell, n2, monkeyp
     assert shell.run("n2", "cat", data=b"step").strip() == b"step"
 
 
+def test_a_kept_connection_gives_way_if_only_one_login_may_run_at_a_time(shell, n2, monkeypatch):
+    n2.log_in_by('exec flock lock "$@"')
+    shell.reach("n2")
+    monkeypatch.setattr(connection, "LOGIN_WAIT_S", 0.1)
+    assert [shell.run(node, "echo", node) for node in ("n3", "n2", "n3")] == [b"n3\n", b"n2\n", b"n3\n"]
+
+
+def test_connections_are_kept_again_after_a_login_to_a_dead_node(shell, n2):
+    n2.log_in_by("exec sleep 600")
+    with pytest.raises(ClientError, match="no answer"):
+        shell.reach("n3", timeout_s=0.2)
+    n2.log_in_by(LIKE_SSH)
+    assert shell.run("n2", "sh", data=b"echo $PPID") == shell.run("n2", "sh", data=b"echo $PPID")
+    assert n2.is_connected()
+
+
+def test_the_limit_of_timeout_applies_to_each_step(n2, short_path, monkeypatch):
+    monkeypatch.setenv("HA_SSH", "timeout 600 remote")
+    shell = Shell(Root(str(short_path / "n1")), "n1")
+    shell.run("n2", "true")
+    shell.run("n2", "true")
+    assert len(n2.logins()) == 2
+
+
+def test_no_call_goes_through_a_terminal(shell, n2):
+    n2.log_in_by("""exec python -c 'import pty, sys; pty.spawn(sys.argv[1:])' "$@" """)
+    assert shell.run("n2", "echo", "step") == b"step\r\n"
+
+
 def test_an_error_does_not_quote_an_answer_that_was_cut_off(shell, n2):
     n2.install("ha", f"printf '{encode(Ready()).decode()}'; read -r _; printf '{MARK.decode()}secret'; exit 1")
     with pytest.raises(ClientError, match="on n2") as failure:
