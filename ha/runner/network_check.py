@@ -93,10 +93,10 @@ def _judge_answer(connection: http.client.HTTPConnection, statuses: tuple[str, .
                 return f"HTTP status {answer.status}, expected {' or '.join(statuses)}"
             if not statuses and answer.status >= 400:
                 return f"HTTP status {answer.status}"
-            answer.read(MAX_BODY_BYTES)
+            answer.readinto(bytearray(MAX_BODY_BYTES))  # `read` has no limit if the size of a chunk is negative
     except http.client.RemoteDisconnected:
         return "the server closed the connection without an answer"
-    except (http.client.HTTPException, ValueError, OverflowError) as error:  # the last two for a negative chunk size
+    except http.client.HTTPException as error:
         return f"invalid HTTP answer ({type(error).__name__})"  # its text could repeat the request's credentials
     return ""
 

@@ -40,6 +40,9 @@ class Pages(BaseHTTPRequestHandler):
                 self.wfile.write(b"220 mail\r\n")
             elif name == "bad-chunk":
                 self.wfile.write(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n-5\r\n")
+            elif name == "endless-chunk":
+                self.wfile.write(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n-1\r\n" + b"x" * 200_000)
+                self.server.ending.wait()
             elif name != "close":
                 self.wfile.write(b"HTTP/1.0 200 OK\r\n" + (b"" if name == "slow-header" else b"\r\n"))
                 while not self.server.ending.wait(0.02):
@@ -110,7 +113,8 @@ def test_http_and_tcp(node, closed_port):
             failure(node, "http", f"http://{server.place}/302", status="401 200")
             == "HTTP status 302, expected 200 or 401"
         )
-        assert failure(node, "http", f"http://{server.place}/bad-chunk").startswith("invalid HTTP answer")
+        for page in ("bad-chunk", "endless-chunk"):
+            assert failure(node, "http", f"http://{server.place}/{page}").startswith("invalid HTTP answer")
         for page in ("slow-header", "slow-body"):
             assert failure(node, "http", f"http://{server.place}/{page}", "300ms") == "no answer within 300 ms"
         assert failure(node, "tcp", server.place) == ""
