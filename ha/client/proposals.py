@@ -13,7 +13,7 @@ from __future__ import annotations
 import copy
 import functools
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import Any, Literal, ParamSpec
+from typing import TYPE_CHECKING, Any, Literal, ParamSpec
 
 from lxml.etree import _Element as Element
 from msgspec import Struct
@@ -34,7 +34,6 @@ from ha.client.plan.model import Plan
 from ha.client.plan.outcome import Progress
 from ha.client.source.cib import CibSource, open_cib
 from ha.client.source.pairs import Pairs
-from ha.config.agents import Catalog, installed_catalog
 from ha.config.name_lists import listed
 from ha.config.validation.finding import Finding
 from ha.lib.errors import Error
@@ -42,6 +41,9 @@ from ha.pe import view
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.roles import Role
 from ha.root import Root
+
+if TYPE_CHECKING:
+    from ha.config.agents import Catalog
 
 MAX_NAMED = 10
 """The most resources that one message lists by name."""
@@ -136,9 +138,15 @@ class Proposer:
     def __init__(self, root: Root) -> None:
         self.root = root
         self.before = changes.current_cib(root)
-        self.catalog: Catalog = installed_catalog(root)
         self._draft = Draft(self.before)
         self.editor = Editor(self._draft)
+
+    @functools.cached_property
+    def catalog(self) -> Catalog:
+        """The installed agents."""
+        from ha.config.agents import installed_catalog  # only verbs that add or validate something need it
+
+        return installed_catalog(self.root)
 
     def configuration(self) -> Element:
         """Return a copy of the <configuration> with the editor's writes, to change further and pass to `propose`."""

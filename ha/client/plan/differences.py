@@ -14,7 +14,6 @@ from ha.cib.model.diff import same
 from ha.cib.model.document import attributes_of
 from ha.cib.model.edit import PASSING_ATTRIBUTES
 from ha.client.plan.model import Difference
-from ha.client.secrets.declared import declared_secrets
 from ha.lib.masking import MASK, RECIPIENT, STORED, mask_value, secrets_in
 from ha.lrm.model.alerts import NO_EVENTS, SHIPPED_NAMES
 from ha.root import Root
@@ -92,7 +91,11 @@ def _of_objects(old: Element, new: Element, root: Root | None) -> Iterator[Diffe
     changed = {key: each for key, each in now.items() if key not in was or _differ(was[key].element, each.element)}
     elements = [side[key].element for key in changed for side in (was, now) if key in side]
     histories = (status for section in (old, new) for status in section.getroottree().iterfind("status"))
-    declared = declared_secrets(root, *elements, *histories) if old.tag == "resources" else ()
+    declared: frozenset[str] = frozenset()
+    if old.tag == "resources" and changed:
+        from ha.client.secrets.declared import declared_secrets  # other changes need no agent's metadata
+
+        declared = declared_secrets(root, *elements, *histories)
     for key, (kind, name, element) in changed.items():
         if key not in was:
             lines = (f"{label}: {value}" for label, value in _all_shown(_settings_of(element), declared).items())
