@@ -54,9 +54,16 @@ class Apphbd:
     """Creates the parts of apphbd's core and dispatches events to them. `build` explains the arguments."""
 
     def __init__(
-        self, *, rmd_pid: int | None, watchdog_interval_ms: int | None, watchdog_timeout_ms: int, short_lives: int,
-        lease_until: Instant | None, failure: ClientEvent | None, watchdog_stops_on_close: bool = False,
-    ) -> None:  # fmt: skip
+        self,
+        *,
+        rmd_pid: int | None,
+        watchdog_interval_ms: int | None,
+        watchdog_timeout_ms: int,
+        short_lives: int,
+        lease_until: Instant | None,
+        failure: ClientEvent | None,
+        watchdog_stops_on_close: bool = False,
+    ) -> None:
         clients: dict[Key, Watched] = {}
         self._outbox = outbox = Outbox()
         self._timers = timers = Timers(outbox)
@@ -68,9 +75,14 @@ class Apphbd:
         self._feeder: WatchdogFeeder | None = None
         if watchdog_interval_ms is not None:
             self._feeder = WatchdogFeeder(
-                outbox, timers, self._rmd, reporter, LeaseWatch(outbox, lease_until, watchdog_timeout_ms),
-                interval_ms=watchdog_interval_ms, stops_on_close=watchdog_stops_on_close,
-            )  # fmt: skip
+                outbox,
+                timers,
+                self._rmd,
+                reporter,
+                LeaseWatch(outbox, lease_until, watchdog_timeout_ms),
+                interval_ms=watchdog_interval_ms,
+                stops_on_close=watchdog_stops_on_close,
+            )
 
     def step(self, event: Event, now: Instant) -> list[Effect]:
         self._outbox.begin(now)
@@ -182,10 +194,15 @@ class Apphbd:
 
 
 def build(
-    *, rmd_pid: int | None = None, watchdog_interval_ms: int | None = None, watchdog_timeout_ms: int = 0,
-    short_lives: int = 0, lease_until: Instant | None = None, failure: ClientEvent | None = None,
+    *,
+    rmd_pid: int | None = None,
+    watchdog_interval_ms: int | None = None,
+    watchdog_timeout_ms: int = 0,
+    short_lives: int = 0,
+    lease_until: Instant | None = None,
+    failure: ClientEvent | None = None,
     watchdog_stops_on_close: bool = False,
-) -> Machine:  # fmt: skip
+) -> Machine:
     """Create apphbd's core.
 
     * `rmd_pid` is None if apphbd runs without rmd.
@@ -195,7 +212,11 @@ def build(
     * `failure` is a failure that a previous apphbd saved, and for which the node has not been reset yet.
     """
     return Apphbd(
-        rmd_pid=rmd_pid, watchdog_interval_ms=watchdog_interval_ms, watchdog_timeout_ms=watchdog_timeout_ms,
-        short_lives=short_lives, lease_until=lease_until, failure=failure,
+        rmd_pid=rmd_pid,
+        watchdog_interval_ms=watchdog_interval_ms,
+        watchdog_timeout_ms=watchdog_timeout_ms,
+        short_lives=short_lives,
+        lease_until=lease_until,
+        failure=failure,
         watchdog_stops_on_close=watchdog_stops_on_close,
-    )  # fmt: skip
+    )

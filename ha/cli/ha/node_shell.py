@@ -36,7 +36,9 @@ def shell_of(root: Root, own: str, command: str) -> Shell:
 
 
 def warn_of_names(shell: Shell) -> None:
-    terminal.warn(*(
-        f"{node} was reached at {host}, but the other commands need its name: enter that in DNS or /etc/hosts"
-        for node, host in shell.hosts.items()
-    ))  # fmt: skip
+    terminal.warn(
+        *(
+            f"{node} was reached at {host}, but the other commands need its name: enter that in DNS or /etc/hosts"
+            for node, host in shell.hosts.items()
+        )
+    )

@@ -68,9 +68,14 @@ def list_nodes(root: Root, as_json: bool) -> None:
 @output_option
 @changing_verb
 def attribute(
-    name: str | None, words: tuple[str, ...], unset: tuple[str, ...], transient: bool, as_json: bool, mode: Mode,
+    name: str | None,
+    words: tuple[str, ...],
+    unset: tuple[str, ...],
+    transient: bool,
+    as_json: bool,
+    mode: Mode,
     root: Root,
-) -> None:  # fmt: skip
+) -> None:
     """Show or set node attributes.
 
     Without KEY=VALUE, show the attributes of NODE or of all nodes. With a bare KEY, show that attribute.
@@ -100,8 +105,13 @@ def attribute(
 
 @click.command(epilog=examples("ha node add n4", "ha node add --remote r1 --address 192.0.2.11"))
 @_names
-@click.option("--votes", type=click.IntRange(0, MAX_VOTES), default=1, show_default=True,
-              help="Its weight in the quorum, as ha.cf's node_weight.")  # fmt: skip
+@click.option(
+    "--votes",
+    type=click.IntRange(0, MAX_VOTES),
+    default=1,
+    show_default=True,
+    help="Its weight in the quorum, as ha.cf's node_weight.",
+)
 @click.option("--remote", is_flag=True, help="Add a remote node: a host that runs only pacemaker-remoted.")
 @click.option("--address", metavar="HOST", help="The remote node's host name or IP address (default: NAME).")
 @click.option("--port", type=click.IntRange(1, 65535), help="The port of its pacemaker-remoted (default: 3121).")

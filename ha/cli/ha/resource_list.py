@@ -31,10 +31,15 @@ def list_resources(node: str | None, as_json: bool, root: Root) -> None:
 
 def print_resources(found: list[ResourceStatus]) -> None:
     rows = [
-        (each.id, _state(each), ", ".join(n + " (promoted)" * (n in each.promoted) for n in each.nodes), each.agent,
-         each.parent or "")
+        (
+            each.id,
+            _state(each),
+            ", ".join(n + " (promoted)" * (n in each.promoted) for n in each.nodes),
+            each.agent,
+            each.parent or "",
+        )
         for each in found
-    ]  # fmt: skip
+    ]
     columns = 5 if any(each.parent for each in found) else 4
     terminal.table(("RESOURCE", "STATE", "NODES", "AGENT", "PART OF")[:columns], (row[:columns] for row in rows))
 

@@ -28,18 +28,23 @@ _node = click.argument("node", required=False)
 _despite_check = click.option("--yes", "-y", is_flag=True, help="Do not ask if a new check does not pass.")
 _meta = click.option("--meta", metavar="KEY=VALUE", multiple=True, help="Set a meta attribute. May be repeated.")
 _op = click.option(
-    "--op", "operations", metavar=_OP_FORM, multiple=True,
+    "--op",
+    "operations",
+    metavar=_OP_FORM,
+    multiple=True,
     help="Set a key of an operation, such as stop.timeout=2min. May be repeated. monitor:ROLE or monitor:INTERVAL "
     "selects one of several monitors.",
-)  # fmt: skip
+)
 _for = click.option("--for", "lifetime", metavar="TIME", help="End by itself after this time, such as 30min or 2h.")
 
 
-@click.command(epilog=examples(
-    "ha resource create vip IPaddr2 ip=192.0.2.100 cidr_netmask=24 --group web",
-    "ha resource create nginx systemd:nginx --group web --monitor 5s",
-    "ha resource create db systemd:postgresql --op stop.timeout=2min --stopped",
-))  # fmt: skip
+@click.command(
+    epilog=examples(
+        "ha resource create vip IPaddr2 ip=192.0.2.100 cidr_netmask=24 --group web",
+        "ha resource create nginx systemd:nginx --group web --monitor 5s",
+        "ha resource create db systemd:postgresql --op stop.timeout=2min --stopped",
+    )
+)
 @_name
 @click.argument("agent")
 @_words
@@ -53,19 +58,38 @@ _for = click.option("--for", "lifetime", metavar="TIME", help="End by itself aft
 @_despite_check
 @changing_verb
 def create(
-    name: str, agent: str, words: tuple[str, ...], group: str | None, clone: bool, promotable: bool,
-    monitor: str | None, operations: tuple[str, ...], stopped: bool, meta: tuple[str, ...], yes: bool, mode: Mode,
+    name: str,
+    agent: str,
+    words: tuple[str, ...],
+    group: str | None,
+    clone: bool,
+    promotable: bool,
+    monitor: str | None,
+    operations: tuple[str, ...],
+    stopped: bool,
+    meta: tuple[str, ...],
+    yes: bool,
+    mode: Mode,
     root: Root,
-) -> None:  # fmt: skip
+) -> None:
     """Create a resource and start it.
 
     `ha agent list` shows the agents, and `ha agent describe AGENT` their parameters. With --clone or --promotable,
     --meta also takes the clone's options, such as clone-max.
     """
     proposal = resources.create(
-        root, name, agent, key_values(words), group=group, clone=clone, promotable=promotable, monitor=monitor,
-        meta=key_values(meta), operations=key_values(operations, _OP_FORM), stopped=stopped,
-    )  # fmt: skip
+        root,
+        name,
+        agent,
+        key_values(words),
+        group=group,
+        clone=clone,
+        promotable=promotable,
+        monitor=monitor,
+        meta=key_values(meta),
+        operations=key_values(operations, _OP_FORM),
+        stopped=stopped,
+    )
     done = f"created {name}" + (f" in group {group}" if group else "")
     done += f", stopped. To test it, run: ha resource try {name}" if stopped else ""
     carry_out(root, proposal, mode, done, approved=yes)
@@ -97,10 +121,15 @@ def _failures(found: list[resources.FailedOperation]) -> None:
     terminal.table(("FAILED OPERATION", "NODE", "REASON"), rows)
 
 
-@click.command(name="set", epilog=examples(
-    "ha resource set vip ip=192.0.2.101", "ha resource set web --meta migration-threshold=3",
-    "ha resource set vip --unset nic", "ha resource set db --monitor 5s --op stop.timeout=2min",
-))  # fmt: skip
+@click.command(
+    name="set",
+    epilog=examples(
+        "ha resource set vip ip=192.0.2.101",
+        "ha resource set web --meta migration-threshold=3",
+        "ha resource set vip --unset nic",
+        "ha resource set db --monitor 5s --op stop.timeout=2min",
+    ),
+)
 @_name
 @_words
 @_meta
@@ -112,9 +141,18 @@ def _failures(found: list[resources.FailedOperation]) -> None:
 @_despite_check
 @changing_verb
 def set_values(
-    name: str, words: tuple[str, ...], meta: tuple[str, ...], unset: tuple[str, ...], unset_meta: tuple[str, ...],
-    monitor: str | None, operations: tuple[str, ...], unset_op: tuple[str, ...], yes: bool, mode: Mode, root: Root,
-) -> None:  # fmt: skip
+    name: str,
+    words: tuple[str, ...],
+    meta: tuple[str, ...],
+    unset: tuple[str, ...],
+    unset_meta: tuple[str, ...],
+    monitor: str | None,
+    operations: tuple[str, ...],
+    unset_op: tuple[str, ...],
+    yes: bool,
+    mode: Mode,
+    root: Root,
+) -> None:
     """Change parameters, meta attributes or operations.
 
     A changed parameter usually restarts the resource; --dry-run shows whether it does. A new or changed check is tried

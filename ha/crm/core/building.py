@@ -28,8 +28,16 @@ def build(
     """Return the crmd of `node`. `Settings` describes the arguments."""
     return Controller(
         Settings(
-            node=node, nodes=nodes, deadtime_ms=deadtime_ms, initdead_ms=initdead_ms, feature_set=feature_set,
-            has_tie_breaker=has_tie_breaker, tie_breaker_wait_ms=tie_breaker_wait_ms,
-            least_deadtime_ms=least_deadtime_ms, start_state=start_state, start_id=start_id, action_limit=action_limit,
+            node=node,
+            nodes=nodes,
+            deadtime_ms=deadtime_ms,
+            initdead_ms=initdead_ms,
+            feature_set=feature_set,
+            has_tie_breaker=has_tie_breaker,
+            tie_breaker_wait_ms=tie_breaker_wait_ms,
+            least_deadtime_ms=least_deadtime_ms,
+            start_state=start_state,
+            start_id=start_id,
+            action_limit=action_limit,
         )
-    )  # fmt: skip
+    )

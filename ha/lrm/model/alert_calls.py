@@ -10,9 +10,15 @@ from ha.lrm.msg import RunAlert
 
 def agent_request(message: RunAlert, job: str, timeout_ms: int) -> RunAlertAgent:
     return RunAlertAgent(
-        job=job, path=message.path, timeout_ms=timeout_ms, timestamp_format=message.timestamp_format,
-        at_ms=message.at_ms, environment=message.environment, alert=message.alert, settings=settings_of(message),
-    )  # fmt: skip
+        job=job,
+        path=message.path,
+        timeout_ms=timeout_ms,
+        timestamp_format=message.timestamp_format,
+        at_ms=message.at_ms,
+        environment=message.environment,
+        alert=message.alert,
+        settings=settings_of(message),
+    )
 
 
 def failure_of(outcome: AgentResult) -> str:

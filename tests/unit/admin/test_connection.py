@@ -211,7 +211,7 @@ def served_in_a_thread(root):
 def test_the_process_ends_if_its_command_falls_silent(n2, monkeypatch):
     monkeypatch.setattr(serving, "IDLE_S", 0.01)
     with served_in_a_thread(n2.root) as (_, server):
-        server.result(60)
+        assert server.exception(timeout=60) is None
 
 
 def test_the_process_ends_before_the_next_step_after_an_upgrade(n2, short_path, monkeypatch):
@@ -219,4 +219,4 @@ def test_the_process_ends_before_the_next_step_after_an_upgrade(n2, short_path, 
     with served_in_a_thread(n2.root) as (wire, server):
         monkeypatch.setattr("ha.__file__", str(short_path / "new"))
         wire.write(encode(Ping()), time.monotonic() + 60)
-        server.result(60)
+        assert server.exception(timeout=60) is None
