@@ -85,8 +85,8 @@ def test_all_steps_share_one_process_that_keeps_no_state_and_no_lock(shell, n2):
         lock.require_free(["n1", "n2"])
     data = encode(Ready()) + bytes(range(256)) * 10_000
     assert shell.run("n2", "cat", data=data, timeout_s=1e9) == data
-    with pytest.raises(ClientError, match=r"'missing' on n2: .*not found"):
-        shell.run("n2", "missing")
+    with pytest.raises(ClientError, match=r"'\./missing' on n2: .*not found"):
+        shell.run("n2", "./missing")
     parents = []
     assert shell.stream("n2", "echo $PPID", parents.append, 60) == 0
     assert n2.logins() == [int(parents[0])]
