@@ -15,6 +15,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 
 from ha.cib.language.checks import for_operation
+from ha.lrm.model.execution import CHECK_JOB_PREFIX
 from ha.lrm.msg import OperationResult
 from ha.runner import network_check
 from ha.runner.spool import Spool
@@ -139,7 +140,8 @@ def test_https_accepts_any_certificate_and_asks_for_that_of_the_host(node, tmp_p
 def test_a_hanging_check_holds_up_no_other_and_its_killed_runner_is_no_failure(node):
     def runner():
         spool = Spool(node.root.run_dir / "lrm")
-        (job,) = (each for each in spool.jobs() if spool.read_job(each).is_builtin)
+        # The name selects the job, because lrmd may be deleting that of an agent whose result it has just sent.
+        (job,) = (each for each in spool.jobs() if each.startswith(CHECK_JOB_PREFIX))
         return spool.claimant(job).pid
 
     with socket.create_server(("127.0.0.1", 0)) as silent, serving() as server:
