@@ -5,7 +5,8 @@ Problem. A login and a start of Python cost more than most steps. But a connecti
 any sign, as after a fencing, and a step whose answer is missing may have run.
 
 Rule. A Ping precedes each call on a kept connection. If it gets no answer, the call goes over a new connection. A call
-that has been sent is never sent again.
+that has been sent is never sent again. During a silent call, an empty line is sent every few seconds. A machine that
+has rebooted then resets the connection, and the call fails without waiting for its timeout.
 
 The caller logs in for each step instead in these cases:
 
@@ -34,6 +35,7 @@ from ha.lib.ssh import CONNECTION_LOST
 from ha.lib.system_calls import MFD_CLOEXEC, memfd_create
 
 PING_TIMEOUT_S = 5
+KEEPALIVE_S = 5
 LOGIN_WAIT_S = 15
 """A remote shell that is silent for this long, or for half of the call's timeout, may wait for the end of its input."""
 START_TIMEOUT_S = 30
@@ -110,10 +112,9 @@ class _Connection:
     def call(self, call: Call, on_output: Callable[[Output], None], timeout_s: float) -> int:
         """Send a call, pass on its output, and return its exit code."""
         deadline = time.monotonic() + timeout_s
-        answer = self._exchange(encode(call), timeout_s)
-        while isinstance(answer, Output):
+        self._send(encode(call), deadline)
+        while isinstance(answer := self._receive_with_keepalives(deadline), Output):
             on_output(answer)
-            answer = self._receive(deadline)
         return answer.code if isinstance(answer, Ended) else 0
 
     def end_input(self) -> None:
@@ -125,8 +126,19 @@ class _Connection:
 
     def _exchange(self, data: bytes, timeout_s: float) -> Answer:
         deadline = time.monotonic() + timeout_s
+        self._send(data, deadline)
+        return self._receive(deadline)
+
+    def _send(self, data: bytes, deadline: float) -> None:
         with contextlib.suppress(EOFError):  # the rest of the output has the reason
             self._wire.write(data, deadline)
+
+    def _receive_with_keepalives(self, deadline: float) -> Answer:
+        while (due_at := time.monotonic() + KEEPALIVE_S) < deadline:
+            try:
+                return self._receive(due_at)
+            except TimeoutError:
+                self._send(b"\n", deadline)
         return self._receive(deadline)
 
     def _receive(self, deadline: float) -> Answer:

@@ -92,9 +92,11 @@ def _run(call: Run, wire: Wire[Call]) -> int:
         pipes = [process.stdout.fileno(), process.stderr.fileno()]
         while process.poll() is None or pipes:
             for pipe in select.select([wire.incoming, *pipes], [], [], POLL_S if pipes else POLL_S / 10)[0]:
-                if pipe == wire.incoming:  # a command sends nothing during a call, so this is the end of the input
-                    raise EOFError
-                if data := os.read(pipe, CHUNK_BYTES):
+                data = os.read(pipe, CHUNK_BYTES)
+                if pipe == wire.incoming:  # during a call, a command sends only keepalives
+                    if not data:
+                        raise EOFError
+                elif data:
                     _send(wire, Output(data, is_stderr=pipe == process.stderr.fileno()))
                 else:
                     pipes.remove(pipe)

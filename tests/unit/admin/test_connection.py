@@ -111,6 +111,21 @@ def test_a_step_whose_answer_is_lost_fails_and_is_not_repeated(shell):
     assert shell.run("n2", "cat", "steps") == b"step\n"
 
 
+def test_a_step_fails_before_its_timeout_if_the_node_has_rebooted(shell, n2, monkeypatch):
+    monkeypatch.setattr(connection, "KEEPALIVE_S", 0.01)
+    # A call has two lines. Like ssh, the script learns of the reboot only when it has more to send.
+    n2.install("ha", f"printf '{encode(Ready()).decode()}'; read -r _; read -r _; read -r _; exit {CONNECTION_LOST}")
+    assert shell.stream("n2", "true", print, 60) == CONNECTION_LOST
+
+
+def test_keepalives_disturb_neither_a_silent_step_nor_the_next(shell, n2, monkeypatch):
+    monkeypatch.setattr(connection, "KEEPALIVE_S", 0.001)
+    assert not uses_corosync(shell)
+    assert shell.run("n2", "sh", "-c", "sleep 0.2; cat", data=b"step") == b"step"
+    assert not uses_corosync(shell)
+    assert len(n2.logins()) == 1
+
+
 def test_a_late_answer_is_not_taken_for_that_of_the_next_step(shell):
     shell.reach("n2")
     with pytest.raises(ClientError, match=r"no answer within 0\.2 s"):
