@@ -20,7 +20,9 @@ from ha.client.exit_codes import Exit
 from ha.client.plan.outcome import Progress
 from ha.client.proposals import Goal, Proposal, Proposer, Result, TransientValue, commit, read_cluster
 from ha.client.source.cib import connect
+from ha.client.source.cluster_layer import current_view
 from ha.client.source.workers import require_running_cluster
+from ha.client.status.own_standby import nodes_in_stop_standby
 from ha.pe.view import is_there
 from ha.rmd.io.mode import haresources_mode
 from ha.root import Root
@@ -38,6 +40,17 @@ def propose_emptying(root: Root, *, everywhere: bool) -> Proposal:
     names = members if everywhere else [root.node_name()]
     transient = [TransientValue(name, "standby", "on") for name in names]
     return proposer.propose(*(Goal("stopped", node=name) for name in names), transient=transient)
+
+
+def is_rest_of_interrupted_stop(root: Root) -> bool:
+    """Return True if an earlier call has put all remaining members into standby, and too few are left for quorum.
+
+    `stop_all_resources` has then done its work, and its write would be refused.
+    """
+    view = current_view(root)
+    if view is None or view.quorate:
+        return False
+    return set(view.names()) <= set(map(node_key, nodes_in_stop_standby(read_cluster(root))))
 
 
 def stop_all_resources(

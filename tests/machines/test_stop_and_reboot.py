@@ -24,6 +24,13 @@ SLOW_STEPS = "[Service]\nExecStartPre=sleep 2\nExecStop=sleep 2\n"
 REEXECUTING = "touch /run/reexec; while [ -e /run/reexec ]; do systemctl daemon-reexec; sleep 0.3; done >/dev/null &"
 """What an upgrade of systemd or libc6 does once."""
 SLOW_GENERATOR = "#!/bin/sh\n[ ! -e /run/reexec ] || sleep 0.5\n"
+INTERRUPTED_BEFORE_OWN_STOP = """
+import signal
+from ha.admin import lifecycle
+from ha.cli import entry
+lifecycle.stop_local = lambda *_, **__: signal.raise_signal(signal.SIGINT)
+entry.enter("ha")
+"""
 UPGRADE_COROSYNC = f"dpkg --install {images.SPARE_PACKAGES}/corosync_*.deb"
 
 
@@ -163,6 +170,18 @@ def test_one_command_stops_and_starts_all_nodes(shared, layer):
             lambda: cluster.run(not_the_dc, "ha cluster stop --all"),
             lambda: cluster.run("n2", "ha cluster start --all"),
         )
+
+
+@pytest.mark.parametrize("layer", MAINLY_BUILT_IN)
+def test_that_command_finishes_a_stop_that_was_interrupted_before_the_last_node(shared, layer):
+    def stop():
+        output = cluster.run("n1", f"! /usr/lib/ha/bin/python -c '{INTERRUPTED_BEFORE_OWN_STOP}' cluster stop --all")
+        assert "the cluster is stopped on n2, n3" in output
+        assert "the cluster is stopped on n1" in cluster.run("n1", "ha cluster stop --all")
+
+    with shared as cluster:
+        stop_and_start(cluster, stop, lambda: cluster.run("n2", "ha cluster start --all"))
+        assert "standby" not in cluster.run("n1", "ha status")
 
 
 @pytest.mark.release  # In the gate, `ha cluster` stops and starts all nodes, and all nodes reboot.

@@ -60,7 +60,7 @@ def stop(everywhere: bool, mode: Mode, root: Root) -> None:
 
 def _stop_others(root: Root, mode: Mode, has_crm: bool) -> None:
     listed = lifecycle.configured_nodes(root)
-    if has_crm:
+    if has_crm and not stopping_all.is_rest_of_interrupted_stop(root):
         try:
             with waiting("stopping all resources") as on_progress:
                 result = stopping_all.stop_all_resources(root, timeout_s=mode.timeout_s, on_progress=on_progress)

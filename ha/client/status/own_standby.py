@@ -30,6 +30,14 @@ def with_own_standbys(cluster: Cluster, findings: list[Finding]) -> list[Finding
     return [corrected(each) if isinstance(each, Problem) else each for each in findings] if remedies else findings
 
 
+def nodes_in_stop_standby(cluster: Cluster) -> Iterator[str]:
+    """Yield the names of the nodes that `ha cluster stop --all` has put into standby."""
+    for state in cluster.document.root.iterfind("status/node_state"):
+        node = cluster.node(state.get("uname"))
+        if node is not None and STOPPING in node.attributes and state.find(_TRANSIENT_STANDBY) is not None:
+            yield node.name
+
+
 def _remedies(cluster: Cluster) -> Iterator[tuple[str, str]]:
     try:
         record = newest_record(node.attributes.get(ATTRIBUTE) for node in cluster.nodes if node.online)
@@ -37,10 +45,5 @@ def _remedies(cluster: Cluster) -> Iterator[tuple[str, str]]:
         record = None  # `roll_problems` reports that
     if record is not None and record.current is not None and record.current.ends_standby:
         yield node_key(record.current.node), "the roll has set the standby, and ends it when the node is done"
-    for state in cluster.document.root.iterfind("status/node_state"):
-        node = cluster.node(state.get("uname"))
-        if node is not None and STOPPING in node.attributes and state.find(_TRANSIENT_STANDBY) is not None:
-            yield (
-                node_key(node.name),
-                "wait until the cluster is stopped; if that was interrupted, run it again",
-            )
+    for name in nodes_in_stop_standby(cluster):
+        yield node_key(name), "wait until the cluster is stopped; if that was interrupted, run it again"
