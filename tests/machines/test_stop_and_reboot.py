@@ -25,10 +25,11 @@ REEXECUTING = "touch /run/reexec; while [ -e /run/reexec ]; do systemctl daemon-
 """What an upgrade of systemd or libc6 does once."""
 SLOW_GENERATOR = "#!/bin/sh\n[ ! -e /run/reexec ] || sleep 0.5\n"
 INTERRUPTED_BEFORE_OWN_STOP = """
-import signal
 from ha.admin import lifecycle
 from ha.cli import entry
-lifecycle.stop_local = lambda *_, **__: signal.raise_signal(signal.SIGINT)
+def interrupt(*_, **__):
+    raise KeyboardInterrupt
+lifecycle.stop_local = interrupt
 entry.enter("ha")
 """
 UPGRADE_COROSYNC = f"dpkg --install {images.SPARE_PACKAGES}/corosync_*.deb"
