@@ -11,7 +11,7 @@ from ha.lib.directives import ConfigError
 from ha.lib.whole_file import config_text
 from ha.rmd.io.accounts import find_account
 from ha.rmd.io.mode import haresources_mode
-from ha.rmd.model import Reset, Settings, read_rmd_cf
+from ha.rmd.model import STALL_TIMEOUT_MS, Reset, Settings, read_rmd_cf
 from ha.rmd.model.recoverymgrd import read_recoverymgrd_conf
 from ha.root import Root
 
@@ -24,6 +24,16 @@ def read_node_settings(root: Root) -> Settings:
     """
     path = root.config_dir / "rmd.cf"
     return read_rmd_cf(config_text(path), str(path), _default_reset(root))
+
+
+def stall_timeout_ms(root: Root) -> int:
+    """Return rmd.cf's `stall_timeout_ms` for a worker, which must start even if the file has become invalid."""
+    path = root.config_dir / "rmd.cf"
+    try:
+        return read_rmd_cf(config_text(path), str(path)).stall_timeout_ms
+    except ConfigError as error:
+        print(f"using the default stall_timeout_ms: {error}", file=sys.stderr)
+        return STALL_TIMEOUT_MS
 
 
 def _default_reset(root: Root) -> Reset:

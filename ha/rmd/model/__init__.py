@@ -38,6 +38,9 @@ HEARTBEAT = "heartbeat"
 MGMTD = "mgmtd"
 """This program counts for neither readiness nor health, and no shutdown waits for it."""
 
+STALL_TIMEOUT_MS = 120_000
+"""The default of `stall_timeout_ms`. A worker gets the node's value from ha.rmd.io.configuration.stall_timeout_ms."""
+
 _FUNCTION = re.compile(r"(?P<module>[A-Za-z_]\w*(?:\.[A-Za-z_]\w*)*):(?P<function>[A-Za-z_]\w*)")
 
 
@@ -157,6 +160,8 @@ class Settings(Struct, frozen=True):
     """After this time without a heartbeat, rmd or apphbd kills and replaces the other."""
     recoveries: tuple[RecoveryAction, ...] = ()
     """The recovery scripts of recoverymgrd.conf."""
+    stall_timeout_ms: int = STALL_TIMEOUT_MS
+    """How long a wait for a disk or for memory, or an operation that lrmd cannot launch, is no failure. 0: never."""
 
     def __post_init__(self) -> None:
         if self.pair_deadline_ms < 2 * self.pair_interval_ms:
@@ -186,6 +191,8 @@ def read_rmd_cf(text: str, source: str, reset: Reset = Reset.NONE) -> Settings:
                     ) from error
             case "leave_timeout_ms":
                 values[directive.name] = milliseconds(directive, 0, 24 * 3_600_000)
+            case "stall_timeout_ms":
+                values[directive.name] = milliseconds(directive, 0, 3_600_000)
             case "pair_interval_ms":
                 values[directive.name] = milliseconds(directive, 10, 60_000)
             case "pair_deadline_ms":

@@ -59,6 +59,8 @@ def test_rmd_cf_is_parsed() -> None:
     assert read_rmd_cf(text, "rmd.cf") == Settings(Reset.SYSRQ, 5000, 50, 300)
     assert read_rmd_cf("", "rmd.cf") == Settings()
     assert Settings().reset is Reset.NONE
+    assert Settings().stall_timeout_ms == 120_000
+    assert read_rmd_cf("stall_timeout_ms 30000\n", "rmd.cf") == Settings(stall_timeout_ms=30_000)
 
 
 @pytest.mark.parametrize(
