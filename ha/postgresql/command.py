@@ -53,6 +53,11 @@ class Resource(NamedTuple):
     nodes: list[str]
 
 
+def own_name() -> str:
+    """Return this node's name in the cluster, which may differ from its host name."""
+    return Root.choose().node_name()
+
+
 def find_resource(server: Server) -> Resource | None:
     """Return the cluster's resource for this server, or None if it has none."""
     resources = ElementTree.fromstring(run_tool(TOOLS, "cibadmin", "--query", "--scope", "resources"))
@@ -100,7 +105,7 @@ def is_managed(server: Server) -> bool:
 
 def setup(server: Server, nodes: list[str]) -> None:
     """Make this node's server the source of replicas on the other nodes."""
-    own = os.uname().nodename
+    own = own_name()
     if own in nodes:
         raise Error(f"{own} is this node, whose data is copied", "name only the other nodes")
     password = server.read(server.password_file).strip().rpartition(":")[2] or secrets.token_hex(24)
@@ -195,7 +200,7 @@ def replace_data(server: Server, source: str) -> bool:
     """Copy the primary's data, and keep the former data beside it. Return True if the server had to be stopped."""
     if server.data.is_mount():
         raise Error(f"{server.data} is a mount point, so it cannot be renamed", "use a folder below it")
-    node, new, old = os.uname().nodename, server.beside_data("copy"), server.beside_data(f"old-{timestamp()}")
+    node, new, old = own_name(), server.beside_data("copy"), server.beside_data(f"old-{timestamp()}")
     print(f"{node}: copying the data from {source}", flush=True)
     with server.locked("copy-lock"):
         with server.as_owner():

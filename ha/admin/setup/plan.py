@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import ipaddress
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 
 from msgspec import Struct
 
@@ -80,6 +80,13 @@ def read_node(text: str) -> Node:
     if not NODE_NAME.fullmatch(node_key(name)):
         raise PlanError(f"invalid node name {name!r}: expected letters, digits, '-', '_' and '.', as in `uname -n`")
     return Node(node_key(name), tuple(read_address(word) for word in addresses.split(",")))
+
+
+def name_among(nodes: Collection[str], host_name: str) -> str:
+    """Return this machine's node name: its host name, without the domain if only that form is among the nodes."""
+    name = node_key(host_name)
+    short = name.partition(".")[0]
+    return short if name not in nodes and short in nodes else name
 
 
 def check_nodes(nodes: Sequence[Node]) -> None:

@@ -97,7 +97,7 @@ def init(
         raise PlanError(f"invalid cluster name {name!r}: expected up to 64 letters, digits, '-', '_' and '.'")
     members = tuple(plan.read_node(text) for text in nodes)
     plan.check_nodes(members)
-    own = _own_node(members, self_name or root.node_name())
+    own = _own_node(members, self_name or plan.name_among([node.name for node in members], root.node_name()))
     if layer == "corosync":
         ha_cf = corosync.render_ha_cf(name, profile or "default", directives)
         conf = corosync.render_corosync_conf(members, name, profile or "default")

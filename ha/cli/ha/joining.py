@@ -157,7 +157,7 @@ def join(
             raise PlanError("--new and --bind do not apply on corosync: ", _ADD_TO_COROSYNC)
         _join_corosync(root, invitation, content, self_name, dry_run, force)
         return
-    name = node_key(self_name or root.node_name())
+    name = node_key(self_name or plan.name_among(() if is_new else ha_cf.nodes, root.node_name()))
     if (name in ha_cf.nodes) == is_new:
         remedy = "add --self NAME, or use --new for an additional node only"
         raise PlanError(f"this node is {name!r} and the cluster's nodes are {' '.join(ha_cf.nodes)}: ", remedy)

@@ -61,6 +61,19 @@ def test_init_and_join_write_complete_matching_configurations(folder: Path) -> N
     assert modes == ["0o600", "0o644", "0o600"]
 
 
+@pytest.mark.parametrize(
+    ("nodes", "host_name", "expected"),
+    [
+        (["a", "b"], "A.example.org", "a"),
+        (["a", "a.example.org"], "a.example.org", "a.example.org"),
+        (["b"], "a.example.org", "a.example.org"),
+        (["a.example.org"], "a", "a"),
+    ],
+)
+def test_a_host_name_loses_its_domain_if_only_the_short_name_is_a_node(nodes, host_name, expected):
+    assert plan.name_among(nodes, host_name) == expected
+
+
 def test_secrets_are_printed_only_in_the_invitation(folder: Path) -> None:
     shown = init(folder, "--dry-run")
     assert shown.exit_code == 0 and "ucast lo 127.0.0.1:7002" in shown.stdout and "(keys, not shown)" in shown.stdout
