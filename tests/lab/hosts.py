@@ -160,7 +160,7 @@ class Host:
     def __init__(self, lab: Lab, number: int, name: str):
         self.lab = lab
         self.number = number
-        self.name = name
+        self.name = self.host_name = name
         self.address = f"{lab.net}.{number}"
         self.port = f"p{number}"
         self.mac = f"02:00:00:00:00:{number:02x}"
@@ -464,7 +464,11 @@ class Lab:
 
     def _install_agents(self):
         """Put the agents on every host's disk, for OCF and for resource.d."""
-        hosts_file = "127.0.0.1 localhost\n" + "".join(f"{h.address} {h.name}\n" for h in self.all_hosts.values())
+        hosts_file = "127.0.0.1 localhost\n"
+        for h in self.all_hosts.values():
+            hosts_file += (
+                f"{h.address} {h.name}\n" if h.host_name == h.name else f"{h.address} {h.host_name} {h.name}\n"
+            )
         for h in self.all_hosts.values():
             for target in AGENTS:
                 path = h.disk / target
@@ -481,14 +485,14 @@ class Lab:
             (h.disk / "etc/hosts").write_text(hosts_file)
 
     def events(self, since: float = 0.0) -> list[Event]:
-        """What the probes wrote: wall clock, host, action, resource."""
+        """What the probes wrote: wall clock, host without its domain, action, resource."""
         found = []
         for line in self.events_file.read_text().splitlines():
             with contextlib.suppress(ValueError):
                 wall, host, action, resource = line.split()
                 at = float(wall) - self.wall_offset
                 if at >= since:
-                    found.append(Event(at, host, action, resource))
+                    found.append(Event(at, host.partition(".")[0], action, resource))
         return found
 
     def wait_event(self, since, action=None, resource=None, host=None, timeout=60) -> Event:

@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Records the state of a new cluster, brings the cluster back to it after a test, and verifies the result.
 
-The configuration and the resources' nodes are restored. Failures, the fencing history, the logs, and the files that a
-test has added below /usr and /lab are removed. A test must undo any other change itself.
+The configuration and the resources' nodes are restored, and failures are cleaned up as an operator would do. The files
+that a test has added below /usr and /lab are removed. A test must undo any other change itself.
 
-The lab's events, the counts of boots and the history of the configuration keep growing, and any node may be the DC.
+Like a cluster in use, it keeps its history: the logs, the fencings, the recorded operations and what the daemons
+remember. Any node may be the DC.
 """
 
 from __future__ import annotations
@@ -18,7 +19,6 @@ from tests.machines.cluster import Cluster
 from tests.polling import attempts
 
 WATCHED_FOLDERS = ("etc", "opt", "root", "srv", "usr")
-CLEAR_LOGS = "truncate --size 0 /var/log/heartbeat/*log && journalctl --quiet --rotate --vacuum-time 1us"
 PROBLEMS_END_TIMEOUT_S = 10
 
 
@@ -33,7 +33,7 @@ class Baseline:
         self._facts = self._current_facts()
 
     def restore(self) -> None:
-        """Make the cluster as new. Raises AssertionError if a difference remains."""
+        """Make the cluster ready for another test. Raises AssertionError if a difference remains."""
         cluster = self.cluster
         cluster.machines.heal()
         try:
@@ -42,13 +42,11 @@ class Baseline:
             cluster.witness.check_stops(allowed_on=cluster.nodes)
         self._remove_added_files()
         self._verify()
-        cluster.run_on_all(CLEAR_LOGS)
         cluster.switch.fenced.clear()
         cluster.to_be_fenced.clear()
         cluster.witness.forget_faults()
 
     def _restore_resources(self) -> None:
-        self._first.run("stonith_admin --history '*' --cleanup")
         if "fail-count-" in self._section("status"):
             self._first.run("crm_resource --cleanup")
         if self._current_places() != self._places:
@@ -59,7 +57,6 @@ class Baseline:
             self._configure(self._configuration.replace("<constraints/>", f"<constraints>{locations}</constraints>"))
         if self._section("configuration") != self._configuration:
             self._configure(self._configuration)
-        self._first.run("crm_resource --refresh")  # The DC would add up the restarts of several tests to a warning.
         self.cluster.settle()
 
     def _configure(self, xml: str) -> None:
@@ -80,7 +77,7 @@ class Baseline:
         for name, value in self._current_facts().items():
             assert value == self._facts[name], f"{name}: expected {self._facts[name]}, found {value}"
         for _ in attempts(PROBLEMS_END_TIMEOUT_S, least_s=1):
-            problems = [each["text"] for each in self.cluster.status(self._first.name)["problems"]]
+            problems = self.cluster.problems(self._first.name)
             if not problems:
                 return
         raise AssertionError(f"the status has problems: {problems}")
@@ -102,7 +99,6 @@ class Baseline:
             "places of resources": self._current_places(),
             "node attributes": sorted((each.get("id"), each.get("value")) for each in status.iter("nvpair")),
             "tickets": [each.attrib for each in status.iter("ticket_state")],
-            "fencing history": self._first.run("stonith_admin --history '*'").stdout,
             "power switch": (switch.has_power, switch.boots_machines, switch.password),
             "mounts": [_mount_points(machine) for machine in self.cluster.machines],
         }

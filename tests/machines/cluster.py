@@ -16,7 +16,7 @@ from tests.documents import steps
 from tests.lab.hosts import now, wait_until
 from tests.lab.machines import images
 from tests.lab.machines.layers import Image
-from tests.lab.machines.machine import Machine, Machines
+from tests.lab.machines.machine import DOMAIN, Machine, Machines
 from tests.lab.machines.power_switch import PowerSwitch, power_switch
 from tests.machines import services
 from tests.machines.witness import Witness
@@ -34,6 +34,8 @@ JOINED_FILES = {
     "corosync": ("/etc/ha.d/ha.cf", COROSYNC_CONF, "/etc/corosync/authkey"),
 }
 """What `ha cluster join` fetches."""
+NODEINFO = "/etc/ha.d/nodeinfo"
+"""`ha cluster join` writes the node's name there if the host name differs."""
 CABLE_NET = "198.51.100"
 SYSTEMCTL = "SYSTEMCTL_SKIP_SYSV=1 systemctl"
 """Enables or disables a unit without its init script, for which systemd would load all units twice more."""
@@ -80,7 +82,7 @@ class Cluster:
     def init(self, layer: str) -> None:
         """Write the cluster's settings and keys on the first node."""
         nodes = " ".join(f"--node {name}={','.join(self._addresses[name])}" for name in self.nodes)
-        self.run(self.nodes[0], f"ha cluster init lab {LAYER_OPTIONS[layer]} {nodes}")
+        self.run(self.nodes[0], f"ha cluster init lab --self {self.nodes[0]} {LAYER_OPTIONS[layer]} {nodes}")
         if layer == "corosync":
             self.run(self.nodes[0], f"sed -i '/^totem /a seqno_unchanged_const: {TOKEN_ROUNDS}' {COROSYNC_CONF}")
 
@@ -93,6 +95,8 @@ class Cluster:
         first, *others = self.nodes
         for name, file in product(others, JOINED_FILES[layer]):
             shutil.copy(self[first].path(file), self[name].path(file))
+        for name in others if self[first].path(NODEINFO).exists() else []:
+            self[name].write(NODEINFO, f"{name}\n")
 
     def remove_token_rounds(self) -> None:
         """Remove the lab's own setting from corosync.conf, because `ha config convert` would report it as lost."""
@@ -134,6 +138,10 @@ class Cluster:
 
     def status(self, name: str) -> dict[str, Any]:
         return json.loads(self[name].run("ha status --output-as json").stdout)
+
+    def problems(self, name: str) -> list[str]:
+        """Return the problems in a node's status, except that of restarts, which several tests can add up to."""
+        return [each["text"] for each in self.status(name)["problems"] if each["code"] != "restart-loop"]
 
     def await_nodes(self, online: list[str]) -> None:
         """Wait until each of these nodes reports a DC, and just these nodes as online."""
@@ -202,9 +210,9 @@ def image_for(layer: str, release: str = images.CURRENT) -> Image:
 
 
 @contextlib.contextmanager
-def booted(image: Image, count: int = 3) -> Iterator[Cluster]:
+def booted(image: Image, count: int = 3, domain: str = DOMAIN) -> Iterator[Cluster]:
     """Boot machines behind a power switch. At the end, check what must hold in every test."""
-    with Machines(image, count) as machines, power_switch(machines) as switch:
+    with Machines(image, count, domain) as machines, power_switch(machines) as switch:
         cluster = Cluster(machines, switch)
         try:
             yield cluster

@@ -15,7 +15,7 @@ START_PCSD = f"echo PCSD_WORKER_COUNT=1 >>/etc/default/pcsd && {SYSTEMCTL} enabl
 REPLICA = """#!/bin/sh
 # Like a database's agent: its promotion score comes from the recurring monitor alone.
 state=/run/replica
-log() { echo "$(date +%s.%N) $(uname -n) $1 replica-$(uname -n)" >>/lab/events; }
+log() { echo "$(date +%s.%N) $(uname -n) $1 replica-$(hostname -s)" >>/lab/events; }
 case $1 in
 start) log start; echo 0 >$state ;;
 stop) [ ! -e $state ] || log stop; rm -f $state ;;

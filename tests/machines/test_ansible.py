@@ -19,12 +19,15 @@ BUILDING, CHECKING = (block for block in blocks(PAGE) if block.kind == "console"
 PLAY = "ansible-playbook -i inventory.ini site.yml"
 PLAY_TIMEOUT_S = 600
 PASSWORD = "planted-passphrase"
-DIRECTIVES = """        heartbeat_ha_directives: ["debug 0\\nlog_badpack on\\n"]\n"""
+VARIABLES = """\
+        heartbeat_ha_directives: ["debug 0\\nlog_badpack on\\n"]
+        heartbeat_ha_node_name: "{{ inventory_hostname }}"
+"""
 STATE = "cibadmin --query --scope configuration; pgrep -f '^ha-crmd'; ls -l --full-time /etc/ha.d; ls /var/cache"
 
 
 def prepare(cluster):
-    """Save the pages' files, with a secret and a directive of two lines. The nodes cannot log in to each other."""
+    """Save the pages' files, with a secret, short names and a directive of two lines. No node can log in to another."""
     control = cluster["n4"]
     control.write("/usr/bin/virsh", tutorial.VIRSH, 0o755)
     deliver_package(control)
@@ -32,7 +35,7 @@ def prepare(cluster):
     architecture = cluster.run("n4", "dpkg --print-architecture").strip()
     for block in (block for page in (tutorial.PAGE, PAGE) for block in blocks(page) if block.file):
         text = block.text.replace("username:", "ipport: 22, password: {file: /root/secret}, username:")
-        text = text.replace("      vars:\n", f"      vars:\n{DIRECTIVES}")
+        text = text.replace("      vars:\n", f"      vars:\n{VARIABLES}")
         control.write(f"/root/{block.file}", text.replace("amd64", architecture))
     cluster.run_on_all(f"""echo {PASSWORD} >secret; sed -i 's/^/from="{control.address}" /' .ssh/authorized_keys""")
 

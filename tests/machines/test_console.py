@@ -39,7 +39,7 @@ def serving_node(cluster, client="n4"):
 @contextlib.contextmanager
 def console_of_a_new_cluster(cluster, node):
     """Start the cluster, and yield the node's console with an administrator logged in."""
-    cluster.run_on_all(f"{SYSTEMCTL} disable --now nginx && hostname > /var/www/html/index.html")
+    cluster.run_on_all(f"{SYSTEMCTL} disable --now nginx && hostname -s > /var/www/html/index.html")
     cluster.create("heartbeat")
     cluster.start("heartbeat")
     cluster.settle()

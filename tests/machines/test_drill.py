@@ -28,7 +28,7 @@ validate-all)
 esac
 """
 PREFLIGHT = """#!/bin/sh
-if [ -e /etc/hang ]; then cd /srv/data && touch /lab/hanging-$(hostname) && exec sleep 280; fi
+if [ -e /etc/hang ]; then cd /srv/data && touch /lab/hanging-$(hostname -s) && exec sleep 280; fi
 exec nginx -t
 """
 SITE = f"server {{ listen {page.ADDRESS}:8080; access_log /srv/data/log/access; }}\n"
@@ -78,7 +78,7 @@ def test_a_drill_finds_the_faults_of_a_standby_and_yields_to_a_failover():
         # The preflight keeps the file system busy, and would do so for longer than the timeout of its stop.
         cluster.run_on_all("touch /etc/hang")
         cluster.run("n1", "ha resource drill nginx >/lab/drill 2>&1 &")
-        cluster.run_on_all("until [ -e /lab/hanging-$(hostname) ]; do sleep 0.2; done; rm /etc/hang")
+        cluster.run_on_all("until [ -e /lab/hanging-$(hostname -s) ]; do sleep 0.2; done; rm /etc/hang")
         with cluster.disturbing(active):
             cluster.run("n1", f"ha node standby {active} && ha node online {active}")
         assert cluster.hosts_of("nginx") == [standby]

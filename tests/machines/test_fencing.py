@@ -33,8 +33,8 @@ SLOW_METADATA = """#!/bin/sh
 options=$(cat)
 case $options in
 action=metadata)
-    touch "/lab/reading-$(uname -n)"
-    [ "$(uname -n)" = n1 ] || sleep 0.5
+    touch "/lab/reading-$(hostname -s)"
+    [ "$(hostname -s)" = n1 ] || sleep 0.5
     echo '<resource-agent><parameters><parameter name="plug"/></parameters>'
     echo '<actions><action name="reboot"/></actions></resource-agent>' ;;
 *action=monitor* | *plug=*) echo "$options" | fence_apc ;;

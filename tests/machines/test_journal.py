@@ -18,19 +18,21 @@ exec "$OCF_ROOT/resource.d/heartbeat/Dummy" "$1"
 """
 
 
-def journal(machine, after=0):
-    lines = machine.run("journalctl --unit heartbeat --output json").stdout.splitlines()
+def journal(cluster, name, after=0):
+    lines = cluster[name].run(f"{cluster.witness.journalctl} --unit heartbeat --output json").stdout.splitlines()
     return [json.loads(line) for line in lines[after:]]
 
 
-def await_event(machine, name, priority, *words):
+def await_event(cluster, node, name, priority, *words):
     """Wait for a line that has the event's name as a field and in its message, and all the words."""
 
     def matches(entry):
         is_event = (entry.get("HA_EVENT"), int(entry["PRIORITY"])) == (name, priority)
         return is_event and all(word in entry["MESSAGE"] for word in (f"[{name}]", *words))
 
-    wait_until(lambda: any(map(matches, journal(machine))), TIMEOUT_S, every=0.5, what=f"{machine} logs {name} {words}")
+    wait_until(
+        lambda: any(map(matches, journal(cluster, node))), TIMEOUT_S, every=0.5, what=f"{node} logs {name} {words}"
+    )
 
 
 def await_monitors(machine):
@@ -49,30 +51,30 @@ def test_the_journal_has_the_clusters_events_and_nothing_from_an_idle_node(share
         cluster.settle()
         host = next(each for each in cluster.machines if "start" in each.run("cat /run/chatty").stdout)
         await_monitors(host)  # Meanwhile, the lines about the start reach the journals.
-        before = [len(journal(machine)) for machine in cluster.machines]
+        before = {node: len(journal(cluster, node)) for node in cluster.nodes}
         await_monitors(host)
-        assert [journal(machine, count) for machine, count in zip(cluster.machines, before, strict=True)] == [[], []]
+        assert [journal(cluster, node, count) for node, count in before.items()] == [[], []]
 
         old = cluster.group_node()
         (new,) = set(cluster.nodes) - {old}
         with cluster.disturbing(old):
             cluster.run(old, f"ha resource move store {new}")
-        await_event(cluster[old], "operation-finished", NOTICE, "stop", "shop")
-        await_event(cluster[new], "operation-finished", NOTICE, "start", "shop")
+        await_event(cluster, old, "operation-finished", NOTICE, "stop", "shop")
+        await_event(cluster, new, "operation-finished", NOTICE, "start", "shop")
 
         with cluster.disturbing(new):
             cluster.run(new, "pkill -KILL -f '^ha-attrd'; systemctl kill --signal KILL shop")
-            await_event(cluster[new], "operation-finished", NOTICE, "monitor", "shop", "rc 7")
-        (failed,) = [entry for entry in journal(cluster[new]) if "[worker-failed]" in entry["MESSAGE"]]
+            await_event(cluster, new, "operation-finished", NOTICE, "monitor", "shop", "rc 7")
+        (failed,) = [entry for entry in journal(cluster, new) if "[worker-failed]" in entry["MESSAGE"]]
         assert int(failed["PRIORITY"]) == WARNING
 
         with cluster.disturbing(old):
             cluster.cut_power(old)
-        await_event(cluster[new], "node-dead", WARNING, old)
-        await_event(cluster[new], "node-fenced", NOTICE, old)
-        lines = Counter(entry["MESSAGE"] for entry in journal(cluster[new]) if entry.get("HA_EVENT") == "node-dead")
+        await_event(cluster, new, "node-dead", WARNING, old)
+        await_event(cluster, new, "node-fenced", NOTICE, old)
+        lines = Counter(entry["MESSAGE"] for entry in journal(cluster, new) if entry.get("HA_EVENT") == "node-dead")
         assert set(lines.values()) == {1}
-        assert not [entry for entry in journal(cluster[new]) if "toolsd" in entry["MESSAGE"]]
+        assert not [entry for entry in journal(cluster, new) if "toolsd" in entry["MESSAGE"]]
 
 
 STUBBORN_UNIT = "[Unit]\nRefuseManualStop=yes\n[Service]\nExecStart=sleep infinity\n"
@@ -98,7 +100,7 @@ def test_a_failed_stop_of_a_unit_leaves_evidence_and_a_new_cluster_forgets_the_o
             evidence = cluster.run("n1", "cat /var/lib/heartbeat/evidence/stop-stubborn-*")
             assert "stop of stubborn failed" in evidence
             assert ": sleep infinity" in evidence
-            await_event(cluster["n1"], "operation-finished", WARNING, "stop", "stubborn")
+            await_event(cluster, "n1", "operation-finished", WARNING, "stop", "stubborn")
             cluster.run("n1", "sed -i /Refuse/d /etc/systemd/system/stubborn.service && systemctl daemon-reload")
             cluster.run("n1", "ha resource cleanup stubborn")
 

@@ -36,7 +36,7 @@ def add_and_delete_a_node(cluster, layer):
             change_corosync_conf(cluster, lambda text: re.sub(r"(?<=nodelist \{\n)", FOURTH_NODE, text))
             cluster.run("n4", "ha cluster join --from n1")
         else:
-            cluster.run("n4", "ha cluster join --new --from n1")
+            cluster.run("n4", "ha cluster join --new --self n4 --from n1")
             cluster.run("n1", "ha node add n4")
         cluster.start(layer, ["n4"])
         cluster.nodes.append("n4")

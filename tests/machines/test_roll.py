@@ -13,8 +13,8 @@ from tests.machines.page import FETCH_TIMEOUT_S, fetching, serving
 
 ROLL_TIMEOUT_S = 600
 NOTE_TIME = "date +%s.%N >>/lab/times"
-PATCH = f"hostname >>/lab/patched && test ! -e /root/broken && ! pgrep nginx && {NOTE_TIME} && apt-get --yes upgrade"
-READY = f"hostname >>/lab/ready && {NOTE_TIME}"
+PATCH = f"hostname -s >>/lab/patched && test ! -e /root/broken && ! pgrep nginx && {NOTE_TIME} && apt-get --yes upgrade"
+READY = f"hostname -s >>/lab/ready && {NOTE_TIME}"
 ROLL = f"ha cluster roll --reboot --ready '{READY}' -- '{PATCH}'"
 ROLL_PRIMARY_LAST = ROLL.replace("--reboot", "--reboot --primary-last")
 DATABASE = """
@@ -129,7 +129,7 @@ def test_the_package_is_upgraded_in_place(release):
 @pytest.mark.release  # The gate has the records in tests/unit/roll, and both releases in test_upgrades.py.
 @pytest.mark.parametrize("release", [each for each in images.PACKAGED_RELEASES if each != "0.2.0"])
 def test_a_roll_is_continued_by_an_earlier_release_and_the_other_way_round(release):
-    roll = "ha cluster roll --in-place -- 'test -e /lab/fixed-$(hostname)'"
+    roll = "ha cluster roll --in-place -- 'test -e /lab/fixed-$(hostname -s)'"
     with serving("heartbeat", image_for("heartbeat", release), count=2) as cluster:
         deliver_package(cluster["n1"])
         with fetching(cluster) as client, cluster.disturbing():

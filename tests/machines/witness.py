@@ -39,14 +39,26 @@ class Witness:
         """The resources whose monitor the test has made time out."""
         self.frozen_units: set[str] = set()
         """The units whose processes the test has frozen, so that systemd may have to kill them."""
+        self.began_ms = 0.0
+        """The Unix time at which this test took the cluster over. Earlier lines of the logs belong to other tests."""
         self._explained: Counter[tuple[str, str]] = Counter()
         self._allowed_until_ms: dict[str, float] = {}
         """For each node, the Unix time until which stops were last allowed. logd may write such a stop later."""
 
     def forget_faults(self) -> None:
-        """Stop excusing the faults of the last test. The logs that show them must have been cleared."""
+        """Begin a new test, in which the faults of the last one are no longer excused."""
+        self.began_ms = time.time() * 1000
         for excused in (self.unfenceable, self.hanging, self.frozen_units):
             excused.clear()
+
+    def events(self, machine: Machine) -> list[LogEvent]:
+        """Return the events that the machine has logged during this test."""
+        return [line.event for line in logged_lines(machine) if line.at_ms >= self.began_ms]
+
+    @property
+    def journalctl(self) -> str:
+        """The command that prints the journal of this test."""
+        return f"journalctl --quiet --since @{self.began_ms / 1000:.3f}"
 
     def check_stops(self, allowed_on: Collection[str] = ()) -> None:
         """Assert that since the last call resources have stopped only on these nodes."""
@@ -81,13 +93,13 @@ class Witness:
     def check_timeouts(self) -> None:
         """Assert that no operation, fence or unit ran into its timeout, and that the journal has no other TROUBLE."""
         for machine in self.machines:
-            for event in logged_events(machine):
+            for event in self.events(machine):
                 if isinstance(event, OperationFinished) and event.status == "timeout":
                     assert event.operation == "monitor" and event.resource in self.hanging, f"{machine}: {event}"
                 assert not isinstance(event, FencingFailed) or event.node in self.unfenceable, f"{machine}: {event}"
             if machine.is_on:
                 machine.await_boot()
-                lines = machine.run(["journalctl", "--quiet", "--grep", TROUBLE], check=False).stdout.splitlines()
+                lines = machine.run([*self.journalctl.split(), "--grep", TROUBLE], check=False).stdout.splitlines()
                 found = [each for each in lines if not any(f" {unit}.service: " in each for unit in self.frozen_units)]
                 assert not found, f"{machine}: {found}"
 

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import contextlib
 import errno
+import fcntl
 import os
 import shutil
 import signal
@@ -27,6 +28,10 @@ from tests.lab.machines.layers import DROPPED_CAPABILITIES, ENTER_ROOT, Image
 
 DISK_MB = 1024
 FILL_STEP_BYTES = 1 << 20
+VAR_MB = 256
+FIFREEZE, FITHAW = 0xC0045877, 0xC0045878
+DOMAIN = "example.org"
+"""As on most real machines, the host name is longer than the node's name."""
 NET = "192.0.2"
 CLIENT_NET = "203.0.113"
 """The network of `Machines.add_client_network`."""
@@ -62,6 +67,7 @@ class Machine(Host):
 
     def __init__(self, lab: Machines, number: int, name: str) -> None:
         super().__init__(lab, number, name)
+        self.host_name = f"{name}.{lab.domain}" if lab.domain else name
         self.boots = 0
         """How often systemd has been started."""
         self.power_losses: list[float] = []
@@ -70,10 +76,11 @@ class Machine(Host):
         self._has_power = False
         self._switching = threading.Lock()
         self._failure: Exception | None = None
+        self._frozen_var: int | None = None
         layout = f"mount -t tmpfs -o size={DISK_MB}m,mode=755 disk . && cd $PWD && mkdir -p disk/etc work root"
         subprocess.run([*lab.with_disks, "sh", "-c", f"cd {self.dir} && {layout}"], check=True)
         self.disk = Path(f"/proc/{lab.disks.pid}/root{self.disk}")
-        (self.disk / "etc/hostname").write_text(f"{name}\n")
+        (self.disk / "etc/hostname").write_text(f"{self.host_name}\n")
         (self.disk / "etc/machine-id").write_text(f"{uuid.uuid4().hex}\n")
         generators, ssh = self.disk / "etc/systemd/system-generators", self.disk / "etc/ssh/ssh_config.d"
         for folder in (generators, ssh):
@@ -105,6 +112,7 @@ class Machine(Host):
                     self.lab.switch_ip(f"link set c{self.number} down", check=False)
                 with contextlib.suppress(ProcessLookupError):
                     os.kill(self.init, signal.SIGKILL)
+        self.thaw_var()  # A process that waits for it cannot die.
         if self._firmware is not None:
             self._firmware.join()
         return at
@@ -139,6 +147,28 @@ class Machine(Host):
 
     def free_disk(self) -> None:
         (self.disk.parent / "filler").unlink()
+
+    def give_var_a_disk(self) -> None:
+        """Move /var to an ext4 file system of its own, and reboot. `disk` no longer shows its files."""
+        image = self.disk.with_name("var.ext4")
+        self.run("journalctl --relinquish-var")
+        subprocess.run(["mke2fs", "-q", "-t", "ext4", "-d", self.path("/var"), image, f"{VAR_MB}M"], check=True)
+        self.reboot()
+
+    def freeze_var(self) -> None:
+        """Let every write to /var wait, as during a snapshot. It needs `give_var_a_disk`."""
+        with self._switching:
+            if self._has_power and self._frozen_var is None:
+                assert self.path("/var/lost+found").exists(), f"/var of {self} has no disk of its own"
+                self._frozen_var = os.open(self.path("/var"), os.O_RDONLY)
+                fcntl.ioctl(self._frozen_var, FIFREEZE, 0)
+
+    def thaw_var(self) -> None:
+        with self._switching:
+            if self._frozen_var is not None:
+                fcntl.ioctl(self._frozen_var, FITHAW, 0)
+                os.close(self._frozen_var)
+                self._frozen_var = None
 
     def _boot_until_off(self) -> None:
         try:
@@ -195,10 +225,13 @@ class Machine(Host):
 
 
 class Machines(Lab):
-    """`Machines(image, 3)` boots n1, n2 and n3 at 192.0.2.1 to .3. Use it as a context."""
+    """`Machines(image, 3)` boots n1, n2 and n3 at 192.0.2.1 to .3. Use it as a context.
 
-    def __init__(self, image: Image, count: int) -> None:
-        self.image = image
+    Their host names are n1.example.org and so on, unless `domain` is empty.
+    """
+
+    def __init__(self, image: Image, count: int, domain: str = DOMAIN) -> None:
+        self.image, self.domain = image, domain
         self.has_client_network = False
         self.cgroup = own_group() / f"ha-lab-{uuid.uuid4().hex[:8]}"
         self.disks = subprocess.Popen(
