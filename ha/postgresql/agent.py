@@ -14,7 +14,7 @@ from ha.lib.errors import Error
 from ha.postgresql.cluster import Cluster, Score
 from ha.postgresql.primary import Primary, UnsafePrimary
 from ha.postgresql.replica import Replica
-from ha.postgresql.server import ANSWER_TIMEOUT_S, SOCKETS, NotInstalled, Server, State, node_names
+from ha.postgresql.server import ANSWER_TIMEOUT_S, SOCKETS, NotInstalled, Server, State, has_process, node_names
 from ha.postgresql.timelines import Timelines
 
 SUCCESS, FAILED, INVALID, NOT_INSTALLED, NOT_RUNNING, PROMOTED, DEGRADED, DEGRADED_PROMOTED = 0, 1, 2, 5, 7, 8, 190, 191
@@ -207,16 +207,20 @@ def _stock_agent(environment: Mapping[str, str]) -> Path:
 
 
 def main(action: str, environment: Mapping[str, str]) -> int:
-    absent = {"monitor": NOT_RUNNING, "stop": SUCCESS}
+    absent, name = {"monitor": NOT_RUNNING, "stop": SUCCESS}, environment.get("OCF_RESKEY_cluster", "")
+    nodes = [] if action == "stop" else environment.get("OCF_RESKEY_node_list", "").split()
     try:
-        server = Server(environment.get("OCF_RESKEY_cluster", ""))
+        server = Server(name)
         cluster = Cluster(
             Path(environment.get("HA_SBIN_DIR", "/usr/sbin")),
             environment.get("OCF_RESOURCE_INSTANCE", "").partition(":")[0],
             environment.get("OCF_RESKEY_CRM_meta_on_node") or os.uname().nodename,
-            frozenset(node_names(environment.get("OCF_RESKEY_node_list", "").split())),
+            frozenset(node_names(nodes)),
         )
-    except Error as error:  # No server was ever started with these parameters.
+    except (Error, OSError) as error:
+        if action in absent and has_process(name):
+            report(error)
+            return FAILED  # the cluster would take INVALID and NOT_INSTALLED from a probe as "not running"
         if action not in absent:
             report(error)
         return absent.get(action, NOT_INSTALLED if isinstance(error, NotInstalled) else INVALID)

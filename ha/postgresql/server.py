@@ -87,6 +87,17 @@ def node_names(words: Iterable[str]) -> list[str]:
     return names
 
 
+def has_process(name: str) -> bool:
+    """Return True if a server of this PostgreSQL cluster runs. Unlike `Server`, this needs none of its files."""
+    folder = f"{CONFIGURATIONS}/{name}"
+    signs = {folder, f"config_file={folder}/postgresql.conf"}  # as the agent and as Debian start it
+    for process in map(proc.Process, proc.pids()):
+        with contextlib.suppress(*proc.GONE):
+            if process.name() == "postgres" and not signs.isdisjoint(process.arguments()):
+                return True
+    return False
+
+
 class NotInstalled(Error):
     """This node lacks the PostgreSQL cluster, or it was never prepared."""
 

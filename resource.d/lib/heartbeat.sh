@@ -3,13 +3,18 @@
 # Each script puts its arguments into OCF_RESKEY_ variables and calls the matching OCF agent. The action is the
 # last argument, and the status is printed ("running", "stopped"). Source: Linux-HA Heartbeat, resource.d.
 
-# Run action $2 of OCF agent $1.
+# Run OCF agent $1 for the script's arguments, which follow $2. A start fails unless their number matches the pattern
+# $2. The other actions do not, because a failed stop gets the node fenced.
 as_ocf() {
-	agent=${0%/*}/../ocf/heartbeat/$1
+	agent=${0%/*}/../ocf/heartbeat/$1 expected=$2 action=''
+	shift 2
+	for action; do :; done
+	# shellcheck disable=SC2254  # It is a pattern.
+	case $#-$action in $expected-start) ;; *-start) action='' ;; esac
 	OCF_RESOURCE_INSTANCE=${OCF_RESOURCE_INSTANCE:-$instance}
 	export OCF_RESOURCE_INSTANCE
-	case $2 in
-	start | stop) "$agent" "$2" ;;
+	case $action in
+	start | stop) "$agent" "$action" ;;
 	status | monitor)
 		"$agent" monitor
 		case $? in
