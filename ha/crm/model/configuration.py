@@ -22,6 +22,7 @@ from ha.cib.language.required_links import REQUIRES_LINK
 from ha.cib.language.values import boolean
 from ha.cib.model.resource_tree import inline_references, meta_values, outermost, templates
 from ha.cib.model.stop_chain import largest_minority, longest_probe_ms, longest_stop_chain_ms
+from ha.crm.model.first_starts import varying_definitions
 from ha.crm.model.links import link_targets
 from ha.crm.model.priorities import priorities
 from ha.crm.model.ties import ties
@@ -65,6 +66,8 @@ class Configuration(Struct, frozen=True):
     """The primitives that `ha resource try` has locked, each with the Unix time at which its trial is abandoned."""
     links: tuple[str, ...] = ()
     """The interfaces and addresses whose links resources require."""
+    varying_definitions: Mapping[str, str] = {}
+    """A digest for each primitive whose parameters can differ between nodes or between operations."""
     left_running: frozenset[str] = frozenset()
     """The primitives that a node without quorum does not stop, because they are unmanaged or connected to such a one.
     """
@@ -205,6 +208,7 @@ class _Structure(NamedTuple):
     notified: frozenset[str]
     trials: Mapping[str, int]
     links: tuple[str, ...]
+    varying_definitions: Mapping[str, str]
 
 
 def _structure_of(configuration: etree._Element) -> _Structure:
@@ -234,6 +238,7 @@ def _structure(sections: bytes, cut_off: int) -> _Structure:
         _notified(configuration) if b"notify" in text else frozenset(),
         _trials(configuration) if TRIAL.encode() in text else {},
         link_targets(configuration) if REQUIRES_LINK.encode() in text else (),
+        varying_definitions(configuration),
     )
 
 
@@ -289,6 +294,7 @@ def read_configuration(configuration: etree._Element, now_s: int | None = None) 
         notified=structure.notified,
         trials=structure.trials,
         links=structure.links,
+        varying_definitions=structure.varying_definitions,
         left_running=structure.left_running,
         tied=structure.tied,
         blocking=structure.blocking.operations,
