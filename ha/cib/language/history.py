@@ -80,6 +80,10 @@ DIGESTS_OF = "digests-of"
 """The attribute of a demotion that names the earlier operation whose digests it has kept."""
 FAILED_CHECKS = "failed-checks"
 """The attribute of a failure in which only the resource's check has failed. Its value is `COUNT;TRANSITION_MAGIC`."""
+NEVER_STARTED = "never-started"
+"""The attribute of a failed stop that must not get its node fenced by default. Its value is the transition magic."""
+FIRST_STARTS = "clear_shutdown"
+"""The attribute of a node_state from which the DC decides that; see `ha.crm.model.first_starts`."""
 OF_OPERATION, OF_INTERVAL, LOWERS_TO = "ha_operation", "ha_interval", "ha_lowers_to"
 """The meta-attributes of a clear_failcount that only lowers one operation's fail count, and keeps the history."""
 
@@ -117,6 +121,15 @@ def failed_checks(entry: Element) -> int:
     """
     count, _, magic = (entry.get(FAILED_CHECKS) or "").partition(";")
     return max(0, integer(count) or 0) if magic == entry.get("transition-magic") else 0
+
+
+def has_never_started(entry: Element) -> bool:
+    """Return True for a repeated failed stop of a resource that has never started with its parameters.
+
+    As in `is_cancelled`, the mark counts only for its own result.
+    """
+    mark = entry.get(NEVER_STARTED)
+    return mark is not None and mark == entry.get("transition-magic")
 
 
 def digested_task(entry: Element) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
 
-from ha.cib.language.history import LAST_FAILURE
+from ha.cib.language.history import LAST_FAILURE, has_never_started
 from ha.cib.language.rules import evaluate
 from ha.cib.language.values import integer
 from ha.client.problems import Problem, error, warning
@@ -190,9 +190,7 @@ def _listed(cluster: Cluster, nodes: Collection[Node]) -> str:
 def _instance_problems(instance: Resource, failing_nodes: Sequence[Node]) -> Iterator[Problem]:
     name = instance.xml_id
     if instance.blocked:
-        text = f"{name} is blocked: the cluster may not recover it automatically"
-        remedy = f"find out where it runs and fix the cause, then: ha resource cleanup {name}"
-        yield error("resource-blocked", [name], text, remedy)
+        yield _blocked_problem(instance)
     is_in_maintenance = instance.cluster.in_maintenance or any(node.maintenance for node in instance.active)
     if not instance.managed and not is_in_maintenance and not instance.blocked:
         yield unmanaged_problem(instance)
@@ -203,6 +201,22 @@ def _instance_problems(instance: Resource, failing_nodes: Sequence[Node]) -> Ite
     threshold = instance.ban_after_failures
     if banned := [node for node in failing_nodes if 0 < threshold <= fail_count(node, instance)[0]]:
         yield _ban_problem(instance, banned)
+
+
+def _blocked_problem(instance: Resource) -> Problem:
+    name, cluster = instance.xml_id, instance.cluster
+    failures = (each for each in cluster.failed if each.resource_id.partition(":")[0] == name)
+    nodes = _listed(cluster, {each.node for each in failures if has_never_started(each.element)})
+    if not (nodes and cluster.fencing_enabled) or instance.removed:
+        text = f"{name} is blocked: the cluster may not recover it automatically"
+        remedy = f"find out where it runs and fix the cause, then: ha resource cleanup {name}"
+    else:
+        text = (
+            f"{name} is blocked: it has never started with its present parameters, and its stop has failed again, "
+            f"on {nodes}. No further node is fenced for it"
+        )
+        remedy = f"correct its parameters, make sure that it does not run on {nodes}, then: ha resource cleanup {name}"
+    return error("resource-blocked", [name], text, remedy)
 
 
 def _ban_problem(instance: Resource, banned: Sequence[Node]) -> Problem:

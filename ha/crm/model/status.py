@@ -15,6 +15,7 @@ from msgspec import Struct
 
 from ha.cib.language.history import (
     CONNECTION_HOST,
+    FIRST_STARTS,
     LAST_FAILURE,
     SESSION,
     SHOWN,
@@ -272,6 +273,8 @@ class Status:
         self.nodes: dict[str, NodeRecord] = {}
         self._changed: dict[str, dict[str, set[str]]] = {}
         self._deleted: dict[str, None] = {}
+        self._changed_states: set[str] = set()
+        """The nodes whose own attributes have changed. The writes for other nodes omit the long FIRST_STARTS."""
         self._migrating: set[tuple[str, str]] = set()
         """The pairs of node and resource that may have a migrate_to. This index spares each probe and stop a full
         search.
@@ -374,6 +377,7 @@ class Status:
         if all(record.attributes.get(name) == value for name, value in attributes.items()):
             return False
         record.attributes.update(attributes)
+        self._changed_states.add(uname)
         self._changed.setdefault(uname, {})
         return True
 
@@ -431,6 +435,8 @@ class Status:
     def restore_history(self, newer: NodeRecord) -> None:
         """Make a node's history equal to that in a record of another copy."""
         uname, loaded = newer.name, self.nodes[newer.name].resources
+        if FIRST_STARTS in newer.attributes:
+            self.set_state(uname, {FIRST_STARTS: newer.attributes[FIRST_STARTS]})
         for name in [name for name in loaded if name not in newer.resources]:
             self.drop_resource(uname, name)
         for name, kept in newer.resources.items():
@@ -542,11 +548,14 @@ class Status:
             if len(section):
                 writes.append(StatusWrite("modify", "", etree.tostring(section, encoding="unicode")))
         self._deleted, self._changed, self._newly_shown = {}, {}, {}
+        self._changed_states = set()
         return writes
 
     def _append_state(self, section: etree._Element, uname: str, changed: Mapping[str, set[str]]) -> None:
         record = self.nodes[uname]
         state = etree.SubElement(section, "node_state", {"id": record.id, "uname": uname, **record.attributes})
+        if uname not in self._changed_states:
+            state.attrib.pop(FIRST_STARTS, "")
         lrm = etree.SubElement(etree.SubElement(state, "lrm", {"id": record.id}), "lrm_resources")
         elements: dict[str, etree._Element] = {}
         for resource_id in sorted(changed):

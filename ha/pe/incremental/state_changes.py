@@ -11,13 +11,14 @@ from typing import NamedTuple
 from lxml import etree
 from lxml.etree import _Element as Element
 
+from ha.cib.language.history import FIRST_STARTS
 from ha.cib.language.parse import parse_own
 from ha.pe.model import commitments
 from ha.pe.model.relevant_attributes import resource_of
 
 MEMBERSHIP_ATTRIBUTES = ("crmd", "expected", "in_ccm", "join")
 """The attributes of a node_state that describe the node itself. Their effect is compared in `node_states`."""
-IGNORED_ATTRIBUTES = ("crm-debug-origin", *commitments.ATTRIBUTES)
+IGNORED_ATTRIBUTES = ("crm-debug-origin", FIRST_STARTS, *commitments.ATTRIBUTES)
 """Stop commitments can be ignored here, because every run is a full one while they are in effect."""
 NODE_MODE_ATTRIBUTES = frozenset(("maintenance", "shutdown", "standby", "terminate"))
 """The transient attributes that take a node out of service."""

@@ -22,6 +22,7 @@ from ha.crm.core.dc.dispatcher import Dispatcher
 from ha.crm.core.dc.fail_counts import FailCounts
 from ha.crm.core.dc.fenced_peer import FencedPeer
 from ha.crm.core.dc.fencing import Fencing
+from ha.crm.core.dc.first_starts import FirstStarts
 from ha.crm.core.dc.graph_actions import GraphActions
 from ha.crm.core.dc.history import HistoryRecorder
 from ha.crm.core.dc.joins import Joins
@@ -89,7 +90,7 @@ class Dc:
         self.cib = CibSession(m.context, m.membership, m.role, m.subscription)
         self.status = StatusWriter(m.context, m.membership, m.configuration, self.cib, self.actions)
         self.nodes = NodeStates(m.context, m.membership, m.configuration, self.status, m.alerts)
-        self.history = HistoryRecorder(m.context, self.status)
+        self.history = HistoryRecorder(m.context, self.status, FirstStarts(m.configuration, self.status))
         self.fail_counts = FailCounts(m.context, m.configuration)
         self.joins = Joins(m.context, m.membership, m.role)
         self.migrations = Migrations(m.membership, self.status, self.joins, self.triggers)
