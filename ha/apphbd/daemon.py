@@ -13,7 +13,7 @@ from ha.apphbd.io import failure_file, in_force, lease_file, stop_notice
 from ha.apphbd.io.beats import inherited_line
 from ha.apphbd.io.loop import Loop, boot_time_ms
 from ha.apphbd.io.realtime import PRIORITY, lock_memory, stop_collecting, take_priority
-from ha.apphbd.io.rmd import Rmd, Takeover, short_lives
+from ha.apphbd.io.rmd import Rmd, Takeover, short_lives, take_stall_timeout_ms
 from ha.apphbd.io.settings import read_settings
 from ha.apphbd.io.stderr import to_stderr
 from ha.apphbd.io.watchdog import Watchdog, WatchdogError
@@ -31,6 +31,7 @@ EXIT_DEVICE = 71  # EX_OSERR
 
 def main(root: Root) -> int:
     pair = os.environ.get(PAIR_VARIABLE, "")
+    stall_timeout_ms = take_stall_timeout_ms()
     try:
         settings = choose_settings(root, pair)
         rmd = Rmd.from_environment()
@@ -61,6 +62,7 @@ def main(root: Root) -> int:
         short_lives=short_lives(),
         lease_until=lease_until,
         failure=former_failure(root),
+        stall_timeout_ms=stall_timeout_ms,
     )
     loop = Loop(machine, root=root, line=inherited_line(), rmd=rmd, watchdog=watchdog)
     if settings.realtime:

@@ -50,6 +50,8 @@ class Stat(NamedTuple):
     """The time of its start since boot. With the pid, it identifies a process."""
     policy: int
     """Such as os.SCHED_RR."""
+    major_faults: int
+    """How often it has had to wait for a page from a disk or from swap."""
 
     @property
     def has_exited(self) -> bool:
@@ -100,6 +102,7 @@ def parse_stat(data: bytes) -> Stat | None:
         processor_ticks=int(fields[11]) + int(fields[12]),
         start_ticks=int(fields[19]),
         policy=int(fields[38]),
+        major_faults=int(fields[9]),
     )
 
 

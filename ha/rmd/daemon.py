@@ -25,7 +25,7 @@ from ha.lib.directives import ConfigError
 from ha.lib.environment.settings import pass_to_workers
 from ha.lib.sbd.settings import refuse_shared_watchdog
 from ha.rmd.core.handover import Handover
-from ha.rmd.io import corosync_unit, handover, image, pidfile
+from ha.rmd.io import corosync_unit, handover, image, log_files, pidfile
 from ha.rmd.io.announcement import announce
 from ha.rmd.io.config_check import refused, verify
 from ha.rmd.io.configuration import read_settings
@@ -37,7 +37,14 @@ from ha.rmd.io.mode import cluster_layer, haresources_mode, node_name_at_start
 from ha.rmd.io.options import CONFIGURATION, RootOptions, write_configuration
 from ha.rmd.io.pacemaker import running_pacemaker
 from ha.rmd.io.pidfile import AlreadyRunning, PidFile
-from ha.rmd.io.stopping import STOP_ASKED, TAKEOVER_WAIT_MS, reset_warning, running_rmd, stop_and_wait
+from ha.rmd.io.stopping import (
+    STOP_ASKED,
+    TAKEOVER_WAIT_MS,
+    leave_stop_request,
+    reset_warning,
+    running_rmd,
+    stop_and_wait,
+)
 from ha.rmd.io.systemd import Systemd
 from ha.rmd.model import Settings
 from ha.rmd.model.timeouts import START_TIMEOUT_MS
@@ -59,6 +66,7 @@ def main_cli(arguments: Sequence[str] | None = None) -> int:
         try:
             return _run(arguments)
         finally:
+            log_files.WRITER.flush(log_files.LAST_LINES_S)  # after an exception, the last lines may explain it
             if sys.stdout is not None:  # None if the caller has closed it
                 sys.stdout.flush()
     except BrokenPipeError:
@@ -351,7 +359,7 @@ def _report_start(pipe: int, text: str) -> None:
 
 def _stop(root: Root) -> int:
     """Stop the node and wait until it has stopped, without a timeout and even if rmd is replaced meanwhile."""
-    pid = running_rmd(root)
+    pid = running_rmd(root) or leave_stop_request(root)
     if pid is None:
         print("rmd: not running", file=sys.stderr)
         return 0

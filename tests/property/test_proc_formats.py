@@ -25,7 +25,7 @@ def mangled(name):
 def test_the_name_of_a_process_changes_no_other_field(name):
     fields = b" ".join(b"%d" % number for number in range(4, 53))  # each has its number in proc(5)
     text = name.decode(errors="backslashreplace")
-    assert proc.parse_stat(b"7 (%s) S %s\n" % (name, fields)) == proc.Stat(text, "S", 4, 6, False, 14 + 15, 22, 41)
+    assert proc.parse_stat(b"7 (%s) S %s\n" % (name, fields)) == proc.Stat(text, "S", 4, 6, False, 14 + 15, 22, 41, 12)
     status = proc.parse_status(b"Uid:\t5\t6\nName:\t%s\nGroups:\t \n" % name.replace(b"\n", b"\\n"))
     assert status == {"Uid": "5\t6", "Name": text.replace("\n", "\\n").strip(" \t"), "Groups": ""}
 

@@ -62,7 +62,8 @@ class Apphbd:
         short_lives: int,
         lease_until: Instant | None,
         failure: ClientEvent | None,
-        watchdog_stops_on_close: bool = False,
+        watchdog_stops_on_close: bool,
+        stall_timeout_ms: int,
     ) -> None:
         clients: dict[Key, Watched] = {}
         self._outbox = outbox = Outbox()
@@ -70,7 +71,7 @@ class Apphbd:
         self._reporter = reporter = Reporter(outbox, rmd_pid, failure)
         self._applications = Applications(outbox, clients, reporter)
         self._programs = Programs(outbox, clients, reporter)
-        self._rmd = RmdMonitor(outbox, timers, clients, self._applications, rmd_pid, short_lives)
+        self._rmd = RmdMonitor(outbox, timers, clients, self._applications, rmd_pid, short_lives, stall_timeout_ms)
         self._deadlines = Deadlines(outbox, timers, clients, self._programs, self._rmd, reporter)
         self._feeder: WatchdogFeeder | None = None
         if watchdog_interval_ms is not None:
@@ -202,6 +203,7 @@ def build(
     lease_until: Instant | None = None,
     failure: ClientEvent | None = None,
     watchdog_stops_on_close: bool = False,
+    stall_timeout_ms: int = 0,
 ) -> Machine:
     """Create apphbd's core.
 
@@ -210,6 +212,7 @@ def build(
     * `short_lives` counts the preceding rmds that had to be replaced soon after their start.
     * `lease_until` is the saved watchdog lease, or None if none is in effect.
     * `failure` is a failure that a previous apphbd saved, and for which the node has not been reset yet.
+    * `stall_timeout_ms` is how long rmd may wait for a disk or for memory.
     """
     return Apphbd(
         rmd_pid=rmd_pid,
@@ -219,4 +222,5 @@ def build(
         lease_until=lease_until,
         failure=failure,
         watchdog_stops_on_close=watchdog_stops_on_close,
+        stall_timeout_ms=stall_timeout_ms,
     )

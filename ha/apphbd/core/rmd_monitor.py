@@ -7,9 +7,9 @@ nothing and must be replaced quickly.
 Rules.
 
 * apphbd sends a late rmd a heartbeat, which wakes rmd if it is in its loop. If it still sleeps, it is frozen, and is
-  replaced at once. If it is computing or waiting for a disk, it has until its deadline.
-* An rmd that is only waiting for CPU time is not replaced. That would end healthy real-time workers too, and the new
-  rmd would wait just as long.
+  replaced at once. If it is computing, it has until its deadline.
+* An rmd that is only waiting for CPU time, a disk or memory is not replaced (`ha.apphbd.model.starvation`). That would
+  end healthy real-time workers too, and the new rmd would wait just as long.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ class RmdMonitor:
 
     def __init__(
         self, outbox: Outbox, timers: Timers, clients: dict[Key, Watched], applications: Applications,
-        pid: int | None, short_lives: int,
+        pid: int | None, short_lives: int, stall_timeout_ms: int,
     ) -> None:  # fmt: skip
         self._outbox = outbox
         self._timers = timers
@@ -50,7 +50,7 @@ class RmdMonitor:
         self.pid = pid
         self._short_lives = short_lives
         self._started: Instant = 0
-        self._starvation = Starvation()
+        self._starvation = Starvation(stall_timeout_ms)
         self._missed_since: Instant | None = None
         """The time of rmd's last heartbeat, once its deadline has passed."""
         self._replacing = False
@@ -96,23 +96,20 @@ class RmdMonitor:
             self._declare_hung(rmd)
 
     def on_deadline(self, rmd: Watched) -> None:
-        """Ask the kernel whether rmd has missed its deadline for lack of CPU time."""
+        """Ask the kernel whether rmd has missed its deadline for lack of CPU time, a disk or memory."""
         if self._missed_since is None:
             self._missed_since = rmd.since
         rmd.state, rmd.since = "late", self._outbox.now - rmd.deadline_ms // 2  # the extension, if it gets one
         self._outbox.emit(Execute("usage", ReadUsage(rmd.pid)))
 
     def on_usage_after_deadline(self, usage: Usage | None) -> None:
-        """Replace rmd, unless it is waiting for CPU time."""
+        """Replace rmd, unless it is starved or stalled."""
         rmd, now = self._entry(), self._outbox.now
         if rmd is None or self._missed_since is None:
             return  # it has died, or its heartbeats have resumed
         if self._starvation.excuses(rmd.pid, usage, rmd.deadline_ms, now):
-            self._outbox.log(
-                "warning",
-                f"{rmd.label}: no heartbeat for {now - self._missed_since} ms, but it is waiting for CPU time; "
-                "extending its deadline",
-            )
+            if warning := self._starvation.take_warning(rmd.pid, now):
+                self._outbox.log("warning", f"{rmd.label}: {warning}")
         else:
             rmd.since = self._missed_since
             self._declare_hung(rmd)

@@ -28,6 +28,9 @@ CHANNEL_VARIABLE = "HA_RMD_CHANNEL"
 SHORT_LIVES_VARIABLE = "HA_RMD_SHORT_LIVES"
 """The environment variable that counts how many rmds in a row have died early. It is inherited across takeovers."""
 
+STALL_TIMEOUT_VARIABLE = "HA_RMD_STALL_TIMEOUT_MS"
+"""The environment variable in which rmd passes `stall_timeout_ms` of rmd.cf to apphbd."""
+
 END_TIMEOUT_MS = 5_000
 """A killed process that has not exited after this time is stuck in the kernel, and must not be replaced."""
 
@@ -84,8 +87,8 @@ class Rmd:
             data, descriptors, _, _ = socket.recv_fds(self.channel, MAX_DATAGRAM_BYTES, 1, socket.MSG_CMSG_CLOEXEC)
         except BlockingIOError:
             return None
-        except ConnectionResetError as error:
-            raise EOFError from error
+        except ConnectionResetError:
+            return self.receive()  # the kernel reports this once, ahead of the messages that rmd sent before its exit
         if not data:
             raise EOFError
         try:
@@ -99,6 +102,11 @@ class Rmd:
 def short_lives() -> int:
     text = os.environ.get(SHORT_LIVES_VARIABLE, "")
     return int(text) if text.isascii() and text.isdigit() and len(text) < 10 else 0
+
+
+def take_stall_timeout_ms() -> int:
+    """Return rmd's stall timeout, or 0 without rmd. Remove it from the environment, which a takeover would pass on."""
+    return int(os.environ.pop(STALL_TIMEOUT_VARIABLE, "0"))
 
 
 def end_and_await(request: ReplaceRmd, *, again: bool = False) -> None:

@@ -16,11 +16,12 @@ class PairWatch:
         self._start_deadline_ms = start_deadline_ms
         self._deadline_ms = deadline_ms
         self._since: Instant | None = None
-        self._limit_ms = start_deadline_ms
+        self.limit_ms = start_deadline_ms
+        """The length of the current deadline."""
 
     def started(self, now: Instant) -> None:
         self._since = now
-        self._limit_ms = self._start_deadline_ms
+        self.limit_ms = self._start_deadline_ms
 
     def ended(self) -> None:
         self._since = None
@@ -28,7 +29,7 @@ class PairWatch:
     def beat(self, now: Instant) -> None:
         if self._since is not None:
             self._since = now
-            self._limit_ms = self._deadline_ms
+            self.limit_ms = self._deadline_ms
 
     def on_stall(self, late_ms: int, now: Instant) -> None:
         """Extend apphbd's deadline by the `late_ms` for which rmd itself was stalled.
@@ -38,10 +39,14 @@ class PairWatch:
         if late_ms > LATENESS_TOLERANCE_MS and self._since is not None:
             self._since = min(now, self._since + late_ms)
 
+    def extend(self, now: Instant) -> None:
+        """Move a deadline that has passed to half its length from now."""
+        self._since = now - self.limit_ms // 2
+
     @property
     def due(self) -> Instant | None:
         """When apphbd counts as frozen unless a heartbeat arrives; None if it is not running."""
-        return None if self._since is None else self._since + self._limit_ms
+        return None if self._since is None else self._since + self.limit_ms
 
     def frozen(self, now: Instant) -> bool:
         return self.due is not None and now >= self.due

@@ -13,10 +13,11 @@ The running node:
                   the start of a process
   guard, pair, lease, evidence
                   the link to apphbd, and hung processes
+  disk_probe      ends a node whose disk no longer responds
   requests, rmd_socket, rpc
                   requests on rmd.sock and from supervisorctl
   recoveries      recovery scripts of applications
-  poller, log, clock, systemd, watchdog_pings, reset, announcement
+  poller, log, log_files, clock, systemd, watchdog_pings, reset, announcement
 
 Replacing rmd:
 

@@ -9,6 +9,7 @@ import syslog
 from collections.abc import Callable
 
 from ha.apphbd.model.driver import StopNotice
+from ha.rmd.io import log_files
 from ha.root import Root
 
 
@@ -24,6 +25,7 @@ def announce(root: Root, notice: StopNotice, log: Callable[[str], None]) -> None
             out.sendto(f"<{priority}>rmd: {notice.text}".encode(), str(root.path("/dev/log")))
     except OSError as error:
         log(f"cannot send the watchdog's announcement to syslog: {error.strerror}")
+    log_files.WRITER.flush(log_files.LAST_LINES_S)
     try:
         with (root.log_dir / "rmd.log").open("rb") as file:
             os.fsync(file.fileno())

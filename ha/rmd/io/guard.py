@@ -39,7 +39,7 @@ APPHBD_START_MS = 10_000
 """apphbd must send its first heartbeat within this time, or it is killed and restarted."""
 
 UNCONFIRMED_KILL_MS = 5_000
-"""A killed worker that has not exited after this time is stuck in the kernel."""
+"""A killed worker that has not exited after this time is stuck in the kernel, once the stall timeout is over too."""
 
 STACKS_INTERVAL_MS = 30_000
 """A late worker that is running or waiting for a CPU dumps its stacks at most this often."""
@@ -72,7 +72,9 @@ class Guard:
         self.needs_turn = False
         """Something other than a heartbeat has happened, so the loop must take a full turn."""
         self._kills: dict[int, tuple[str, Instant]] = {}
-        self._starvation = Starvation()
+        self._stall_timeout_ms = settings.stall_timeout_ms
+        self._starvation = Starvation(settings.stall_timeout_ms)
+        self._apphbd_starvation = Starvation(settings.stall_timeout_ms)
         self._next_stacks: dict[int, Instant] = {}
 
     # Starts and exits ------------------------------------------------------------------------------------------------
@@ -97,6 +99,8 @@ class Guard:
         if worker.name != APPHBD:
             self._channel.send(Gone(module=worker.name, pid=pid))
             return
+        self._apphbd_starvation.forget(pid)
+        self.listen()  # its last messages, such as a program's MAINPID
         self.close()
         if worker.state == ProcessStates.STOPPED and not worker.is_wanted and not self._is_shutting_down:
             self._log.warn("apphbd is stopped: hung workers are not detected, and the watchdog is not fed")
@@ -147,9 +151,9 @@ class Guard:
         now = clock.now()
         self._watch.on_stall(now - self._beat_at, now)  # whatever stalled rmd may have stalled apphbd too
         if (at := self._channel.last_pulse_of_apphbd()) > now - self._watch.silent_ms(now):
-            self._watch.beat(at)
-        if self._watch.frozen(now):
-            self._on_apphbd_frozen(now)
+            self._on_apphbd_beat(at)
+        if self._watch.silent_ms(now) > self._watch.limit_ms * 2 // 3:
+            self._on_apphbd_late(now)
         for pid, silent_ms in self._starvation.overdue(now).items():
             worker = next(worker for worker in self._workers.all() if worker.pid == pid)
             self._on_missed_deadline(worker, silent_ms)
@@ -161,10 +165,30 @@ class Guard:
             self._beat_at = (now // self._interval_ms + 1) * self._interval_ms
             self._channel.pulse(now)
 
-    def _on_apphbd_frozen(self, now: Instant) -> None:
-        apphbd = self._workers.find(APPHBD)
-        if apphbd is not None and apphbd.pid and not apphbd.killing:
-            self._kill_hung(apphbd, f"no heartbeat for {self._watch.silent_ms(now)} ms")
+    def _on_apphbd_beat(self, at: Instant) -> None:
+        self._watch.beat(at)
+        if (apphbd := self._workers.find(APPHBD)) is not None:
+            self._apphbd_starvation.forget(apphbd.pid)
+
+    def _on_apphbd_late(self, now: Instant) -> None:
+        """Note the statistics of a late apphbd. At its deadline, kill it unless it is starved or stalled."""
+        apphbd, starvation = self._workers.find(APPHBD), self._apphbd_starvation
+        if apphbd is None or not apphbd.pid or apphbd.killing:
+            return
+        pid, silent_ms = apphbd.pid, self._watch.silent_ms(now)
+        if not self._watch.frozen(now):
+            if pid not in starvation:
+                starvation.late(pid, silent_ms, usage_of(pid), now)
+            return
+        silent_ms = starvation.overdue(now).get(pid, silent_ms)
+        usage = usage_of(pid)
+        if (at := self._channel.last_pulse_of_apphbd()) >= now:  # it has resumed, and may be asleep again
+            self._on_apphbd_beat(at)
+        elif starvation.excuses(pid, usage, self._watch.limit_ms, now):
+            self._watch.extend(now)
+            self._log_extension(apphbd, starvation, now)
+        else:
+            self._kill_hung(apphbd, silent_ms)
             self._watch.ended()
 
     def _on_kill_timeout(self, name: str, pid: int) -> None:
@@ -195,7 +219,7 @@ class Guard:
 
     def _on_message(self, message: Message) -> None:
         if isinstance(message, Beat):
-            self._watch.beat(clock.now())
+            self._on_apphbd_beat(clock.now())
             apphbd = self._workers.find(APPHBD)
             if apphbd is not None and apphbd.state == ProcessStates.STARTING:
                 self.needs_turn = True
@@ -246,6 +270,8 @@ class Guard:
             case "HBAGAIN":
                 self._starvation.forget(worker.pid)
                 self._log.warn(f"{label}: heartbeats resumed after {silent_ms} ms")
+                if worker.function is not None and not worker.hung:
+                    worker.become_running(report.deadline_ms)  # its start may have outlasted the start deadline
             case "HBUNREG" if worker.monitoring.notify is not None:
                 self._log.info(f"{label} reports that it is stopping; no longer monitoring it")
                 worker.monitoring.notify.on_stopping()
@@ -266,33 +292,39 @@ class Guard:
         evidence.ask_for_stacks(pid)
 
     def _on_missed_deadline(self, worker: Worker, silent_ms: int) -> None:
-        """Kill a worker that has missed its deadline, unless it has resumed or is only waiting for CPU time.
+        """Kill a worker that has missed its deadline, unless it has resumed or is only starved or stalled.
 
         On a busy machine apphbd's report may be old when rmd reads it. The page is read after the statistics, because a
         worker that has just finished its step and sleeps looks like a blocked one.
         """
         pid, now, page = worker.pid, clock.now(), worker.monitoring.pulse
         usage = None if worker.function is None else usage_of(pid)  # a program has chosen its deadline itself
-        if page is not None and now - last_beat(page) < worker.deadline_ms:
+        beat_at = 0 if page is None else last_beat(page)
+        has_just_started = beat_at > 0 and not worker.deadline_ms  # apphbd's report of that heartbeat follows
+        if has_just_started or (beat_at > 0 and now - beat_at < worker.deadline_ms):
             self._starvation.forget(pid)
         elif self._starvation.excuses(pid, usage, worker.deadline_ms or worker.restarts.start_deadline_ms, now):
-            self._log.warn(
-                f"{worker.name} (pid {pid}): no heartbeat for {silent_ms} ms, but it is waiting for CPU time; "
-                "extending its deadline"
-            )
+            self._log_extension(worker, self._starvation, now)
         else:
-            self._kill_hung(worker, f"no heartbeat for {silent_ms} ms")
+            self._kill_hung(worker, silent_ms)
 
-    def _kill_hung(self, worker: Worker, reason: str) -> None:
+    def _log_extension(self, worker: Worker, starvation: Starvation, now: Instant) -> None:
+        if warning := starvation.take_warning(worker.pid, now):
+            self._log.warn(f"{worker.name} (pid {worker.pid}): {warning}")
+
+    def _kill_hung(self, worker: Worker, silent_ms: int) -> None:
+        """Kill a process. Its exit may wait for a disk or for memory during the rest of the stall timeout."""
         self.needs_turn = True
         seen = evidence.describe_process(worker.pid)
         if worker.monitoring.pulse is not None:
             seen = f"{last_step(worker.monitoring.pulse)}; {seen}"
         self._log.error(
-            f"{worker.name} (pid {worker.pid}) is hung: {reason}; {seen}; killing and restarting it",
+            f"{worker.name} (pid {worker.pid}) is hung: no heartbeat for {silent_ms} ms; {seen}; "
+            "killing and restarting it",
             WorkerFailed(worker.name, worker.pid),
         )
-        self._kills[worker.pid] = (worker.name, clock.now() + UNCONFIRMED_KILL_MS)
+        exit_ms = max(UNCONFIRMED_KILL_MS, self._stall_timeout_ms - silent_ms)
+        self._kills[worker.pid] = (worker.name, clock.now() + exit_ms)
         worker.kill_hung()
 
 

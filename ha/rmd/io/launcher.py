@@ -10,7 +10,7 @@ from typing import NoReturn
 
 from supervisor.process import Subprocess
 
-from ha.apphbd.io.rmd import CHANNEL_VARIABLE
+from ha.apphbd.io.rmd import CHANNEL_VARIABLE, STALL_TIMEOUT_VARIABLE
 from ha.apphbd.msg import BEATS_VARIABLE, PULSE_VARIABLE
 from ha.ipc.links import GATEWAYD
 from ha.rmd.io import child, evidence
@@ -28,8 +28,9 @@ class Launcher:
     """Holds what all workers of one rmd inherit."""
 
     def __init__(
-        self, root: Root, node: str, channel: Channel, rmd_main: RmdMain, pacemaker_sockets: PacemakerSockets
-    ) -> None:
+        self, root: Root, node: str, channel: Channel, rmd_main: RmdMain, pacemaker_sockets: PacemakerSockets,
+        stall_timeout_ms: int,
+    ) -> None:  # fmt: skip
         self.root = root
         self.rmd_pid = os.getpid()
         self.channel = channel
@@ -40,6 +41,7 @@ class Launcher:
         self._beat_line = BeatLine()
         self._rmd_main = rmd_main
         self._pacemaker_sockets = pacemaker_sockets
+        self._stall_timeout_ms = stall_timeout_ms
 
     def prepare_for_apphbd(self) -> None:
         """Before a new apphbd is forked, open a new channel and discard the heartbeats sent to the previous one."""
@@ -72,6 +74,7 @@ class Launcher:
                 os.environ[LISTENERS_VARIABLE] = str(first_listener)
             if config.name == APPHBD:
                 os.environ[CHANNEL_VARIABLE] = f"{child.FIRST_HANDED + 1}:{self.rmd_pid}"
+                os.environ[STALL_TIMEOUT_VARIABLE] = str(self._stall_timeout_ms)
             elif first_listener > child.FIRST_HANDED + 1:
                 os.environ[PULSE_VARIABLE] = str(child.FIRST_HANDED + 1)
             if config.umask is not None:

@@ -135,6 +135,7 @@ class LifecycleRunner:
             how = Reset.REBOOT
         self._log.critical(f"resetting this node: {reason} (rmd.cf: reset {how.value})", NodeResetting())
         self._workers.kill_all()
+        self._log.flush()
         self._log.critical(f"every worker was killed; {reset_machine(how, self._root)}")
         with contextlib.suppress(OSError):  # as a reboot would; otherwise the next start finds the same failure
             (self._root.run_dir / registrations.FILE).unlink()

@@ -16,7 +16,7 @@ from ha.ipc.journal import Journal
 from ha.lib.log_events import LogEvent, fields_of
 from ha.lib.machine import Level, Note
 from ha.logd.msg import SEVERITY
-from ha.rmd.io import clock
+from ha.rmd.io import clock, log_files
 
 _LEVELS: dict[int, Level] = {LevelsByName.WARN: "warning", LevelsByName.ERRO: "error", LevelsByName.CRIT: "critical"}
 _NOT_FOR_THE_JOURNAL = ("spawned: ", "exited: ", "[worker-ready] ")
@@ -73,4 +73,10 @@ class Log:
         log(note.text, note.event)
 
     def flush(self) -> None:
+        """Pass the queued lines on. Call this before every wait."""
+        log_files.WRITER.flush()
+        if problems := log_files.WRITER.take_problems():
+            for problem in problems:
+                self.warn(problem)
+            log_files.WRITER.flush()
         self._journal.flush()

@@ -2,7 +2,7 @@
 """rmd's main loop. It creates rmd's parts, and gives each of them a turn whenever something happens.
 
 * A process that was reaped is restarted in the same turn, without waiting for the next poll.
-* Nothing blocks the loop: every wait has a deadline, writes are non-blocking, and there are no name lookups.
+* Nothing blocks the loop: every wait has a deadline, a thread writes the logs, and there are no name lookups.
 * The loop itself sends the heartbeat to apphbd, at the end of a turn. So a stuck loop is detected.
 """
 
@@ -13,7 +13,7 @@ import math
 import os
 import signal
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any
 
@@ -25,9 +25,10 @@ from supervisor.supervisord import Supervisor
 from ha.apphbd.io.realtime import become_ordinary
 from ha.ipc.journal import Journal
 from ha.lib.machine import Instant
-from ha.rmd.core.handover import Handover, rounds
+from ha.rmd.core.handover import FormerWorker, Handover, rounds
 from ha.rmd.core.lifecycle import Mode, StopRequested
-from ha.rmd.io import clock, evidence, handover, image
+from ha.rmd.io import clock, evidence, handover, image, watchdog_pings
+from ha.rmd.io.disk_probe import DiskProbe, probes_of
 from ha.rmd.io.gateway import PacemakerSockets
 from ha.rmd.io.guard import UNCONFIRMED_KILL_MS, Guard
 from ha.rmd.io.head_start import HeadStart
@@ -47,7 +48,6 @@ from ha.rmd.io.rmd_socket import RmdSocket
 from ha.rmd.io.stopping import STOP_ASKED
 from ha.rmd.io.systemd import Systemd
 from ha.rmd.io.takeover import RmdMain
-from ha.rmd.io.watchdog_pings import WatchdogPings
 from ha.rmd.io.worker_events import WorkerEvents
 from ha.rmd.io.workers import WorkerTable
 from ha.rmd.model import MGMTD, Settings
@@ -70,7 +70,9 @@ class RootSupervisor(Supervisor):
         self._systemd = systemd
         self._log = log = Log(options.logger, Journal("rmd", node, root))
         self.workers = workers = WorkerTable(self.process_groups)
-        self._pings = WatchdogPings(systemd.watchdog_interval_ms, systemd.watchdog, clock.now)
+        self._stall_timeout_ms = stall_timeout_ms = settings.stall_timeout_ms
+        ping = partial(systemd.watchdog, watchdog_pings.timeout_ms(systemd.watchdog_ms, settings))
+        self._pings = watchdog_pings.WatchdogPings(systemd.watchdog_ms, ping, clock.now)
         self.channel = channel = Channel(settings, on_beat=self._pings.send_early)
         self._poller = poller = Poller(log)
         self._socket = RmdSocket(root, node)
@@ -81,13 +83,14 @@ class RootSupervisor(Supervisor):
             root, settings, workers=workers, channel=channel, lease=lease, poller=poller, log=log,
             on_application_event=self._recoveries.on_client_event, reset=lifecycle.reset,
         )  # fmt: skip
-        self._readiness = Readiness(workers, lifecycle, systemd)
+        self._readiness = Readiness(workers, lifecycle, systemd, stall_timeout_ms)
+        self._disk_probe = DiskProbe(probes_of(root), stall_timeout_ms, log, lifecycle.reset)
         self._requests = Requests(options, workers, self._socket, lease, lifecycle, self._readiness, poller)
         self._head_start = HeadStart(workers, log)
         pacemaker_sockets = PacemakerSockets(root)
         self._on_demand = OnDemand(root, workers, poller, log, pacemaker_sockets)
         observer = WorkerEvents(workers, self._guard, lifecycle, self._head_start, self._on_demand, log)
-        self._launcher = launcher = Launcher(root, node, channel, rmd_main, pacemaker_sockets)
+        self._launcher = launcher = Launcher(root, node, channel, rmd_main, pacemaker_sockets, stall_timeout_ms)
         options.attach(partial(Worker, launcher=launcher, observer=observer, log=log))
         self.stopping = False
         self._is_fresh = True
@@ -210,18 +213,26 @@ class RootSupervisor(Supervisor):
             self._abort_reason = f"the new code cannot load {', '.join(broken)}; continuing with the old code"
             self._log.critical(self._abort_reason)
             raise asyncore.ExitNow
-        self.channel.beat(busy=True)  # the old apphbd still monitors rmd while it waits for the exits
         down_since = None
         for together in rounds(former.workers):
             down_since = clock.now()
-            for worker in handover.kill_and_reap(together, UNCONFIRMED_KILL_MS):
-                seen = evidence.describe_process(worker.pid)
-                self._lifecycle.reset(f"{worker.name} (pid {worker.pid}) was killed but has not exited: {seen}")
+            self._kill_and_await(together)
             for worker in together:
                 if output := handover.last_output(worker):
                     self._log.info(f"last output of {worker.name} (pid {worker.pid}) before it was replaced: {output}")
         self._former = None
         self._head_start.begin(down_since=down_since)
+
+    def _kill_and_await(self, workers: Sequence[FormerWorker]) -> None:
+        """Kill workers of the previous image. Reset the node if one has not exited within the stall timeout."""
+        give_up_at = clock.now() + self._stall_timeout_ms
+        while workers:
+            self.channel.beat(busy=True)  # the old apphbd still monitors rmd while it waits for the exits
+            workers = handover.kill_and_reap(workers, UNCONFIRMED_KILL_MS)
+            if workers and clock.now() >= give_up_at:
+                name, pid = workers[0].name, workers[0].pid
+                seen = evidence.describe_process(pid)
+                self._lifecycle.reset(f"{name} (pid {pid}) was killed but has not exited: {seen}")
 
     # One turn --------------------------------------------------------------------------------------------------------
 
@@ -236,8 +247,8 @@ class RootSupervisor(Supervisor):
         self._check_root()
         for warning in self.workers.manual_stops.warnings(clock.now()):
             self._log.critical(warning)
-        self._log.flush()
         self._guard.turn()
+        self._disk_probe.turn(clock.now())
         self._recoveries.turn()
         self._on_demand.turn()
         self._pings.send_if_due()
@@ -251,6 +262,7 @@ class RootSupervisor(Supervisor):
         poll = self._poller.prepare({**self.options.get_socket_map(), **self.get_process_map()})
         self._guard.on_turn_taken()
         while True:
+            self._log.flush()
             ready = poll.poll(max(0, min(turn_at, self._guard.due()) - clock.now()))
             now = clock.now()
             others = False

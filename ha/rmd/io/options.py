@@ -11,12 +11,10 @@ To keep stanzas short, these defaults differ from supervisor's:
 
 from __future__ import annotations
 
-import contextlib
 import glob
 import os
 import pwd
 import signal
-import sys
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -28,11 +26,10 @@ from supervisor.process import Subprocess
 from supervisor.states import SupervisorStates
 from supervisor.supervisord import Supervisor
 
-from ha.apphbd.io.stderr import to_stderr
 from ha.lib import whole_file
 from ha.lib.directives import ConfigError
 from ha.lib.saved_text import INI_COMMENT
-from ha.rmd.io import child, gateway, mgmtd
+from ha.rmd.io import child, gateway, log_files, mgmtd
 from ha.rmd.io.directories import stanza_folders
 from ha.rmd.io.layer import check_entry_points
 from ha.rmd.io.log import with_priority
@@ -112,33 +109,8 @@ def write_configuration(root: Root, stanzas: Path, folder: Path | None = None, l
     return folder / CONFIGURATION
 
 
-class FullDiskTolerantLog(loggers.RotatingFileHandler):
-    """A rotating log file that drops lines when the disk is full, instead of crashing rmd."""
-
-    _reported_error: int | None = None
-
-    def handleError(self) -> None:
-        """Report the error of a write once, where supervisor would print a traceback for every line."""
-        error = sys.exception()
-        if not isinstance(error, (OSError, ValueError)):  # the latter if a rotation could not open the new file
-            super().handleError()
-        elif isinstance(error, OSError) and error.errno != self._reported_error:
-            self._reported_error = error.errno
-            to_stderr(f"rmd: cannot write {self.baseFilename}: {error.strerror}; its lines are lost meanwhile\n")
-
-    def doRollover(self) -> None:
-        try:
-            super().doRollover()
-        except (OSError, ValueError):
-            with contextlib.suppress(OSError):
-                self.stream = open(self.baseFilename, "ab")  # noqa: SIM115
-
-    def close(self) -> None:
-        with contextlib.suppress(OSError):
-            super().close()
-
-
-loggers.RotatingFileHandler = FullDiskTolerantLog
+loggers.FileHandler = loggers.RotatingFileHandler = log_files.LogFile
+loggers.SyslogHandler = log_files.Syslog
 
 
 class StanzaParser(UnhosedConfigParser):
@@ -159,7 +131,6 @@ supervisor_options.UnhosedConfigParser = StanzaParser
 class WorkerConfig(ProcessConfig):
     """A parsed stanza. Its process is a `ha.rmd.io.process.Worker`."""
 
-    stdout_logfile: str | None
     notify = NotifySettings(access="none")
     """The sd_notify settings of an external program. `notify_uid` is the user who may send to its socket."""
     notify_uid = -1
@@ -180,24 +151,6 @@ class WorkerConfig(ProcessConfig):
         return process
 
     def make_dispatchers(self, proc: Subprocess) -> tuple[dict[int, Any], dict[str, int]]:
-        """Create the worker's output pipes, without a log file if that cannot be opened.
-
-        A read-only disk must not keep the workers from starting.
-        """
-        try:
-            return self._make_dispatchers(proc)
-        except OSError as error:
-            log: str | None = self.stdout_logfile
-            if log is None:
-                raise
-            proc.log.warn(f"starting {self.name} without its log: {error.strerror}: {log}")
-        self.stdout_logfile = None
-        try:
-            return self._make_dispatchers(proc)
-        finally:
-            self.stdout_logfile = log
-
-    def _make_dispatchers(self, proc: Subprocess) -> tuple[dict[int, Any], dict[str, int]]:
         """Create the worker's output pipes and notify socket, and close the pipes if a later step fails.
 
         A failed start is retried every second, so pipes left open would exhaust rmd's file descriptors.
@@ -311,17 +264,17 @@ class RootOptions(ServerOptions):
         signal.signal(signal.SIGPIPE, signal.SIG_IGN)
 
     def make_logger(self) -> None:
-        """Create the logger. If the log file cannot be opened, rmd continues without it."""
-        try:
-            super().make_logger()
-        except OSError as error:
-            to_stderr(f"rmd cannot open its log: {error.filename}: {error.strerror}\n")
+        super().make_logger()
         self.logger.critical = _without_needless_alarm(self.logger.critical)
         if self.foreground:
             handler = _StderrHandler()
             handler.setFormat("%(levelname)s %(message)s\n")
             handler.setLevel(self.loglevel)
             self.logger.addHandler(handler)
+
+    def close_logger(self) -> None:
+        super().close_logger()
+        log_files.WRITER.flush(log_files.LAST_LINES_S)
 
     def openhttpservers(self, supervisord: Supervisor) -> None:
         # Remove the socket of an rmd that was killed. Holding the pid file's lock proves that it is stale.
@@ -349,10 +302,10 @@ def _without_needless_alarm(log: Callable[..., None]) -> Callable[..., None]:
 
 
 class _StderrHandler(loggers.Handler):
-    """Logs to standard error, and drops a line if writing it would block."""
+    """Logs to standard error without blocking."""
 
     def close(self) -> None:
         """Leave standard error open."""
 
     def emit(self, record: Any) -> None:
-        to_stderr(with_priority(self.fmt % record.asdict(), record.level))
+        log_files.write_stderr(with_priority(self.fmt % record.asdict(), record.level))

@@ -158,8 +158,8 @@ class Channel:
             data = self._ours.recv(MAX_DATAGRAM_BYTES)
         except BlockingIOError:
             return None
-        except ConnectionResetError as error:
-            raise EOFError from error
+        except ConnectionResetError:
+            return self.receive()  # the kernel reports this once, ahead of what apphbd sent before its exit
         if not data:
             raise EOFError
         return codec.decode(data)

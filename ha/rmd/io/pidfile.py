@@ -6,6 +6,7 @@ from __future__ import annotations
 import fcntl
 import os
 import signal
+from collections.abc import Callable
 from pathlib import Path
 from types import FrameType, TracebackType
 
@@ -114,8 +115,11 @@ def read_pid(path: Path) -> int | None:
     return int(text) if text.isdigit() else None
 
 
-def holder(path: Path) -> int | None:
-    """Return the pid of the rmd that has locked this pid file, or None if it is not locked. Raises OSError."""
+def holder(path: Path, if_unlocked: Callable[[], None] = lambda: None) -> int | None:
+    """Return the pid of the rmd that has locked this pid file, or None if it is not locked. Raises OSError.
+
+    If the file exists and is not locked, `if_unlocked` is called while no rmd can lock it.
+    """
     try:
         descriptor = os.open(path, os.O_RDWR | os.O_CLOEXEC)
     except (FileNotFoundError, NotADirectoryError):
@@ -124,6 +128,8 @@ def holder(path: Path) -> int | None:
         fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
         return read_pid(path)
+    else:
+        if_unlocked()
     finally:
         os.close(descriptor)
     return None

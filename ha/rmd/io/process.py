@@ -27,7 +27,7 @@ from ha.lib.log_events import WorkerFailed, WorkerReady
 from ha.lib.machine import Instant
 from ha.rmd.core.handover import FormerWorker
 from ha.rmd.core.restarts import Exit, Response, Restarts
-from ha.rmd.io import child, clock, image
+from ha.rmd.io import child, clock, image, log_files
 from ha.rmd.io.launcher import Launcher
 from ha.rmd.io.loading import LoadError, load
 from ha.rmd.io.log import Log
@@ -36,8 +36,6 @@ from ha.rmd.io.options import WorkerConfig
 from ha.rmd.io.systemd import VARIABLES as SYSTEMD_VARIABLES
 from ha.rmd.model import APPHBD, HEARTBEAT, Recovery, recovery, worker_function
 from ha.root import Root
-
-MAX_LOG_TAIL_BYTES = 1000
 
 
 class WorkerObserver(Protocol):
@@ -300,12 +298,7 @@ class Worker(Subprocess):
 
     def last_log_line(self) -> str:
         """Return the last line of the worker's log, which names the error that made it exit."""
-        try:
-            with open(self.config.stdout_logfile, "rb") as log:
-                log.seek(max(0, os.fstat(log.fileno()).st_size - MAX_LOG_TAIL_BYTES))
-                lines = log.read(MAX_LOG_TAIL_BYTES).decode("utf-8", "replace").splitlines()
-        except (OSError, TypeError):
-            return "see its log"
+        lines = log_files.last_output(self.config.stdout_logfile).splitlines()
         return lines[-1] if lines else "see its log"
 
     def kill_hung(self) -> None:

@@ -28,10 +28,13 @@ from ha.rmd.msg import Progress
 class Readiness:
     """Follows one start of the workers."""
 
-    def __init__(self, workers: WorkerTable, lifecycle: LifecycleRunner, systemd: Systemd) -> None:
+    def __init__(
+        self, workers: WorkerTable, lifecycle: LifecycleRunner, systemd: Systemd, stall_timeout_ms: int
+    ) -> None:
         self._workers = workers
         self._lifecycle = lifecycle
         self._systemd = systemd
+        self._stall_timeout_ms = stall_timeout_ms
         self._on_ready: Callable[[], None] = lambda: None
         self._is_fresh = False
         self._begun: Instant = 0
@@ -76,7 +79,10 @@ class Readiness:
             return
         missing = [worker for worker in starting if worker.state != ProcessStates.RUNNING]
         if self._is_fresh and (needed := next(filter(_is_needed, missing), None)) is not None:
-            self._fail_for(needed)
+            if _is_in_first_start(needed) and clock.now() < self._begun + self._stall_timeout_ms:
+                self.due = self._begun + self._stall_timeout_ms
+            else:
+                self._fail_for(needed)
             return
         self._is_ready = True
         self._missing = tuple(each.name for each in missing if each.is_wanted or each.state == ProcessStates.FATAL)
@@ -95,6 +101,11 @@ class Readiness:
 def _starter(worker: Worker) -> Starter:
     ready_since = worker.forked_at + worker.ready_ms if worker.state == ProcessStates.RUNNING else None
     return Starter(worker.is_wanted, ready_since, has_died=worker.restarts.restarts > 0)
+
+
+def _is_in_first_start(worker: Worker) -> bool:
+    """Return True if the worker's first process is still starting. If it were hung, the guard would have killed it."""
+    return worker.function is not None and worker.state == ProcessStates.STARTING and not worker.restarts.restarts
 
 
 def _is_needed(worker: Worker) -> bool:

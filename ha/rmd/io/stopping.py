@@ -31,6 +31,19 @@ def running_rmd(root: Root) -> int | None:
     return pidfile.holder(path) or (_await_successor(root) if path.exists() else None)
 
 
+def leave_stop_request(root: Root) -> int | None:
+    """Make a successor that has not appeared yet stop the node. If one has appeared after all, return its pid instead.
+
+    The request is written under the lock, and a successor looks for it after taking that. A fresh start removes it.
+    """
+
+    def record() -> None:
+        with contextlib.suppress(OSError):  # a full run directory must not fail the stop of a node that is not running
+            (root.run_dir / STOP_ASKED).touch()
+
+    return pidfile.holder(root.run_dir / "rmd.pid", if_unlocked=record)
+
+
 def reset_warning(root: Root) -> str:
     """Return a warning if the watchdog is about to reset this node, which a stop may not prevent. Otherwise ""."""
     try:

@@ -18,9 +18,8 @@ class Systemd:
         address = environment.get("NOTIFY_SOCKET", "")
         self._address = "\0" + address[1:] if address.startswith("@") else address
         usec = environment.get("WATCHDOG_USEC", "")
-        self.watchdog_interval_ms = int(usec) // 2000 if self._address and usec.isdigit() else 0
-        """Half of WatchdogSec, or 0 if it is not set. WATCHDOG_PID is ignored, because the pid changes in a takeover.
-        """
+        self.watchdog_ms = int(usec) // 1000 if self._address and usec.isdigit() else 0
+        """WatchdogSec, or 0 if it is not set. WATCHDOG_PID is ignored, because the pid changes in a takeover."""
 
     @property
     def present(self) -> bool:
@@ -47,5 +46,6 @@ class Systemd:
     def stopping(self) -> None:
         self.tell("STOPPING=1")
 
-    def watchdog(self) -> bool:
-        return self.tell("WATCHDOG=1")
+    def watchdog(self, timeout_ms: int) -> bool:
+        """Send a ping, and make `timeout_ms` the time until the next one, in place of WatchdogSec."""
+        return self.tell("WATCHDOG=1", f"WATCHDOG_USEC={timeout_ms * 1000}")

@@ -484,7 +484,7 @@ def test_a_worker_runs_even_if_its_log_cannot_be_opened() -> None:
         node.add_stanza("one", {**BEATING, "stdout_logfile": str(node.root.config_dir)})
         node.start()
         assert node.state("one") == "RUNNING"
-        assert "starting one without its log: Is a directory" in node.log()
+        wait_for(lambda: f"cannot write {node.root.config_dir}: Is a directory" in node.log(), "rmd logs the cause")
         before = len(os.listdir(f"/proc/{node.rmd_pid}/fd"))
         for _ in range(4):
             former = node.pid("one")

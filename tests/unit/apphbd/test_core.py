@@ -40,6 +40,7 @@ from ha.lib.machine import (
 )
 
 RMD_PID = 100
+STALL_MS = 120_000
 
 
 class World:
@@ -50,8 +51,9 @@ class World:
         failure: ClientEvent | None = None,
     ) -> None:  # fmt: skip
         self.machine: Machine = build(
-            rmd_pid=rmd_pid, watchdog_interval_ms=watchdog_interval_ms, short_lives=short_lives, failure=failure
-        )
+            rmd_pid=rmd_pid, watchdog_interval_ms=watchdog_interval_ms, short_lives=short_lives, failure=failure,
+            stall_timeout_ms=STALL_MS,
+        )  # fmt: skip
         self.now = 0
         self.timers: dict[str, int] = {}
         self.effects: list[tuple[int, Effect]] = []
@@ -250,7 +252,7 @@ def test_the_deadline_of_rmd_is_extended_only_while_it_is_starved(
 @pytest.mark.parametrize(
     ("usage", "replaced_after_ms"),
     [(Usage(0, 0, is_runnable=False, is_asleep=True), 333), (Usage(0, 0, is_runnable=False), 1_000), (None, 1_000)],
-    ids=["asleep", "waiting for a disk", "unknown"],
+    ids=["asleep", "in a debugger", "unknown"],
 )
 def test_a_late_rmd_is_pinged_and_replaced_if_it_stays_asleep(usage: Usage | None, replaced_after_ms: int) -> None:
     world = World()
@@ -259,6 +261,15 @@ def test_a_late_rmd_is_pinged_and_replaced_if_it_stays_asleep(usage: Usage | Non
     world.run_to(5_000)
     assert [at for at, effect in world.effects if isinstance(effect, Send)] == [0, 333]
     assert world.requests() == [ReplaceRmd(RMD_PID, (), f"no heartbeat for {replaced_after_ms} ms", 1)]
+
+
+def test_an_rmd_that_waits_for_a_disk_is_kept_and_the_watchdog_is_fed_until_the_stall_timeout() -> None:
+    world = World(watchdog_interval_ms=1_000)
+    world.usage_of_rmd = lambda: Usage(0, 0, is_runnable=False, is_blocked=True)
+    world.beat("rmd", RMD_PID, warn=333, deadline=1_000)
+    world.run_to(2 * STALL_MS)
+    assert world.requests() == [ReplaceRmd(RMD_PID, (), f"no heartbeat for {STALL_MS} ms", 0)]
+    assert STALL_MS - 1_000 <= world.pets()[-1] <= STALL_MS
 
 
 def test_a_late_rmd_that_answers_is_not_replaced() -> None:

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The signals that `rmd --stop` sends."""
 
+import os
 import signal
 import subprocess
 
@@ -8,6 +9,7 @@ import pytest
 
 from ha.lib import system_calls
 from ha.rmd.io import stopping
+from ha.rmd.io.pidfile import PidFile
 from ha.root import Root
 
 
@@ -24,3 +26,14 @@ def test_a_node_is_asked_to_stop_only_once(tmp_path, monkeypatch, is_stopping, e
     with subprocess.Popen(["true"]) as rmd:
         stopping.stop_and_wait(root, rmd.pid)
     assert sent == expected
+
+
+def test_a_stop_request_is_left_only_for_a_successor_that_has_not_appeared(tmp_path):
+    root = Root(str(tmp_path))
+    root.run_dir.mkdir(parents=True)
+    request, pid_file = root.run_dir / stopping.STOP_ASKED, root.run_dir / "rmd.pid"
+    assert (stopping.leave_stop_request(root), request.exists()) == (None, False)
+    with PidFile(pid_file):
+        assert (stopping.leave_stop_request(root), request.exists()) == (os.getpid(), False)
+    pid_file.write_text("4711\n")
+    assert (stopping.leave_stop_request(root), request.exists()) == (None, True)

@@ -53,6 +53,8 @@ from supervisor.medusa import asyncore_25
         (rpcinterface.SupervisorNamespaceRPCInterface, "_getGroupAndProcess", ["self", "name"]),
         (rpcinterface.SupervisorNamespaceRPCInterface, "_interpretProcessInfo", ["self", "info"]),
         (loggers.Handler, "emit", ["self", "record"]),
+        (loggers, "handle_file", ["logger", "filename", "fmt", "rotating", "maxbytes", "backups"]),
+        (options.ServerOptions, "close_logger", ["self"]),
     ],
 )
 def test_supervisor_has_the_methods_that_rmd_uses(owner: type, name: str, parameters: list[str]) -> None:
