@@ -17,7 +17,7 @@ Changing the cluster:
     configuration *, exporting *, history *                             the whole configuration, and earlier ones
     trial            starts and stops a disabled resource once, as a test
     node_states, resource_list      the most frequent verbs of `nodes` and `resources`, which need fewer modules
-    check_trial      runs the checks that a plan adds or changes, before it is written
+    check_trial      tries the checks and the parameters that a plan changes, before it is written
     drill            asks the standby nodes whether they could run the resources
     proposals *      what the verbs share: propose, then commit
     changes *        plans an edit, writes it, and waits for the outcome

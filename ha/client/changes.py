@@ -167,6 +167,11 @@ def carried_over(root: Root, plan: Plan) -> Plan:
         raise PlanError(Exit.OLD, f"the change no longer fits the configuration ({error})") from error
 
 
+def with_patch(cib: Element, plan: Plan) -> Element:
+    """Return a copy of `cib` with the plan's patch applied. Fails with 103 if that no longer fits."""
+    return _patched(cib, plan.patch)
+
+
 def _plan_to(root: Root, cib: Element, after: Element) -> Plan:
     plan = _planned(root, cib, after, int(time.time()), stops_deleted=is_live())
     return msgspec.structs.replace(plan, configuration=configuration_digest(cib))

@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Tries the checks that a plan adds or changes, before the plan is written.
+"""Tries the checks and the parameters that a plan adds or changes, before the plan is written.
 
 A wrong check stops a healthy service. So lrmd runs each such check once on every node where its resource runs. On the
 other nodes that may run the resource, it only finds out whether a command could run. All nodes work at the same time.
+Wrong parameters stop it too: see `ha.client.drill.changed_parameters`.
 
 A check runs as root, and may name any address. Call this only for a user who may write the plan. The crmd refuses a
 user under ACLs.
@@ -15,15 +16,21 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
+from lxml import etree
+from lxml.etree import _Element as Element
+
 from ha.cib.language.node_names import node_key
+from ha.client import changes
 from ha.client.check.resource_checks import COMMAND_REMEDY, drops_http_keys, without_http_keys
-from ha.client.plan.model import ChangedCheck, Plan
+from ha.client.errors import ClientError
+from ha.client.plan.model import ChangedCheck, Plan, configured_name
 from ha.client.source.member_reports import MemberReport, member_reports
 from ha.config.name_lists import listed
 from ha.crm.msg import MAX_CHECK_TRIAL_MS, ChecksTried, TryChecks
 from ha.ipc.client import Connection, NotConnected
 from ha.lib.masking import MASK
 from ha.lrm.msg import CheckOutcome, CheckTrial
+from ha.pe.view import view_of
 from ha.root import Root
 
 MIN_TRIAL_MS = 10_000
@@ -43,9 +50,11 @@ class CheckReport(NamedTuple):
     """Sentences for the operator. Both parts are empty if every check has passed."""
 
     failures: tuple[str, ...] = ()
-    """The checks that fail or cannot run."""
+    """The checks that fail or cannot run, and then the parameters that their agents reject."""
     gaps: tuple[str, ...] = ()
-    """The checks that could not be tried."""
+    """The checks and parameters that could not be tried."""
+    rejections: tuple[str, ...] = ()
+    """Those of the failures that are about parameters."""
 
     @property
     def warnings(self) -> tuple[str, ...]:
@@ -61,7 +70,52 @@ class Tried(NamedTuple):
 
 
 def try_checks(root: Root, plan: Plan) -> CheckReport:
-    """Try the plan's checks, for about 40 s at most. It changes nothing, and reports its own failures as gaps."""
+    """Try the plan's checks, for about 40 s at most, and validate its parameters, for a minute at most.
+
+    It changes nothing, and reports its own failures as gaps.
+    """
+    checks = _try_changed_checks(root, plan)
+    rejections, gaps = _validate_parameters(root, plan) if _may_restart(plan) else ((), ())
+    return CheckReport((*checks.failures, *rejections), (*checks.gaps, *gaps), rejections)
+
+
+def may_need_trial(plan: Plan) -> bool:
+    """Return False if `try_checks` would have nothing to do."""
+    return bool(plan.checks) or _may_restart(plan)
+
+
+def _may_restart(plan: Plan) -> bool:
+    """Return True if the plan changes a running cluster, and reloads a resource or both stops and starts one."""
+    stopped = {configured_name(step.resource) for step in plan.steps if step.operation == "stop"}
+    applying = (step for step in plan.steps if step.applies_parameters)
+    is_restart = any(step.operation != "start" or configured_name(step.resource) in stopped for step in applying)
+    return is_restart and bool(plan.patch) and changes.is_live()
+
+
+def _validate_parameters(root: Root, plan: Plan) -> tuple[tuple[str, ...], tuple[str, ...]]:
+    """Return the failures and the gaps. The values come from the CIB, so that a plan need not hold its secrets."""
+    try:
+        before = changes.current_cib(root)
+        after = changes.with_patch(before, plan)
+    except ClientError as error:
+        return (), (f"could not validate the parameters of the change: {error}",)
+    if _parameter_sources(before) == _parameter_sources(after):
+        return (), ()
+    from ha.client.drill import changed_parameters  # most commands do not get here
+
+    present, wanted = (view_of(etree.tostring(cib), int(time.time())) for cib in (before, after))
+    with_new_secrets = {each.resource for each in plan.secrets}
+    found = changed_parameters.parameter_changes(present, wanted, plan.steps, with_new_secrets)
+    return changed_parameters.sentences(changed_parameters.validate(root, found))
+
+
+def _parameter_sources(cib: Element) -> list[bytes]:
+    """Return the sections from which parameters can come. Comparing them is much faster than making two views."""
+    is_indirect = cib.xpath("configuration/resources//instance_attributes[rule or .//@id-ref]")
+    return list(map(etree.tostring, cib.iterfind("configuration" if is_indirect else "configuration/resources")))
+
+
+def _try_changed_checks(root: Root, plan: Plan) -> CheckReport:
     wanted: dict[str, list[ChangedCheck]] = defaultdict(list)
     tried = []
     for changed in plan.checks:

@@ -39,6 +39,8 @@ class Subject(Struct, frozen=True, omit_defaults=True):
     """The paths and addresses that only the node with the running resource has."""
     creators: tuple[str, ...] = ()
     """The predecessors that may create files when they start."""
+    may_run_unsealed: bool = False
+    """validate-all is called even if the node cannot isolate it. Release 0.4.0 leaves it out then."""
 
 
 class Control(Struct, frozen=True, omit_defaults=True):

@@ -44,7 +44,7 @@ class Programs:
                 id="validate-all", argv=(str(agent), *how.arguments), environment=dict(how.environment),
                 secrets=secrets.stored_values(subject.parameters, parameters), timeout_ms=subject.validation_timeout_ms,
             )  # fmt: skip
-            end = call_isolated(self._root, job, Isolation(True, subject.mounts, is_offline))
+            end = self._call_sealed(subject, job, is_offline=is_offline)
         except (secrets.SecretError, CallError) as error:
             return Outcome("unusable", str(error), lacks_secret=isinstance(error, secrets.SecretError))
         except SandboxError as error:
@@ -54,6 +54,15 @@ class Programs:
         if end.fate == "exited" and result.rc in (codes.SUCCESS, codes.ERR_UNIMPLEMENTED):
             return Outcome("passed", refused_writes=_refused_writes(end))
         return self._failure(subject, job, end, hidden, result.exit_reason)
+
+    def _call_sealed(self, subject: Subject, job: Job, *, is_offline: bool) -> End:
+        try:
+            return call_isolated(self._root, job, Isolation(True, subject.mounts, is_offline))
+        except SandboxError:
+            if not subject.may_run_unsealed:
+                raise
+        environment = {name: value for name, value in job.environment.items() if value != SCRATCH}
+        return process.call(replace(job, environment=environment))
 
     def preflight(self, subject: Subject, hidden: Collection[str], isolation: Isolation | None = None) -> Outcome:
         """Run the preflight command as the command of a check is run, or else isolated. `hidden` has the secrets."""

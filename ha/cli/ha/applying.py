@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 
 import click
 
-from ha.cli.ha.changing import FAILED_CHECK, ask_to_go_ahead, can_ask, warn_of_checks, warn_of_idle_timeout
+from ha.cli.ha.changing import ask_to_go_ahead, can_ask, warn_of_checks, warn_of_idle_timeout
 from ha.cli.ha.conventions import Mode
 from ha.cli.render import terminal
 from ha.cli.render.change_fields import record_outcome, record_plan, record_written
@@ -59,13 +59,13 @@ def write(
             if shown is not None:
                 terminal.line("The configuration has changed in the meantime, so the plan is made again.")
             show_plan(shown := plan)
-            has_failed_check = warn_of_checks(root, plan)
+            objection = warn_of_checks(root, plan)
             if mode.dry_run:
                 return None
             if not plan.awaits_stop:
                 warn_of_idle_timeout(mode)
             terminal.line()
-            was_asked = not approved and _confirm(plan, has_failed_check, can_merge)
+            was_asked = not approved and _confirm(plan, objection, can_merge)
         with progress_and_signals(plan):
             applied = configuration.apply(root, plan, timeout_s=mode.timeout_s)
         record_written()
@@ -103,11 +103,11 @@ def wait(root: Root, plan: Plan, mode: Mode) -> None:
         raise ClientError(Exit.ERROR, f"the configuration is changed, but:{causes}").quoting(remedies)
 
 
-def _confirm(plan: Plan, has_failed_check: bool, can_merge: bool) -> bool:
+def _confirm(plan: Plan, objection: str, can_merge: bool) -> bool:
     """Ask for confirmation if the plan deletes or unsets anything, or itself causes a stop, demotion or fencing.
 
     Returns True if the user was asked. Raises ClientError if the user declines, or if there is no terminal to ask on.
-    A failed check alone needs confirmation only on a terminal.
+    The `objection` of a failed check or validation alone needs confirmation only on a terminal.
     """
     caused = [step for step in plan.interruptions if not step.is_due]
     harm = {
@@ -118,8 +118,8 @@ def _confirm(plan: Plan, has_failed_check: bool, can_merge: bool) -> bool:
         "fences": [step.node for step in caused if step.operation == "fence"],
     }
     text = "; it ".join(f"{verb} {listed(names)}" for verb, names in harm.items() if names)
-    if has_failed_check and can_ask():
-        text = "; it ".join(filter(None, (text, FAILED_CHECK)))
+    if objection and can_ask():
+        text = "; it ".join(filter(None, (text, objection)))
     if text:
         ask_to_go_ahead(text, "To keep what the file lacks, add --merge" if can_merge and plan.deletions else "")
     return bool(text)

@@ -18,7 +18,7 @@ from ha.cli.render.change_fields import record_plan, record_result, record_writt
 from ha.cli.render.plan import MAX_LISTED
 from ha.cli.render.terminal import Styled
 from ha.client import changes
-from ha.client.check_trial import CheckReport, try_checks
+from ha.client.check_trial import CheckReport, may_need_trial, try_checks
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.plan.model import Plan
@@ -30,6 +30,7 @@ from ha.root import Root
 
 WAITING = "waiting for the cluster"
 FAILED_CHECK = "sets a check that does not pass"
+REJECTED_PARAMETERS = "sets parameters that the agent rejects"
 
 
 def carry_out(
@@ -38,15 +39,15 @@ def carry_out(
     """Commit a proposal and report the outcome; in a dry run, only print its plan.
 
     The message `done` is printed after the write, or `unchanged` if there was nothing to write. Unless the change is
-    `approved`, a user on a terminal is asked about a check that fails.
+    `approved`, a user on a terminal is asked about a check that fails, and about parameters that do.
     """
     terminal.warn(*proposal.warnings)
-    has_failed_check = warn_of_checks(root, proposal.plan)
+    objection = warn_of_checks(root, proposal.plan)
     if mode.dry_run:
         show_plan(proposal)
         return
-    if has_failed_check and not approved and can_ask():
-        ask_to_go_ahead(FAILED_CHECK)
+    if objection and not approved and can_ask():
+        ask_to_go_ahead(objection)
     if not proposal.plan.awaits_stop:
         warn_of_idle_timeout(mode)
     record_plan(proposal.plan, proposal.transient)
@@ -66,20 +67,26 @@ def carry_out(
 
 
 def tried_checks(root: Root, plan: Plan) -> CheckReport:
-    """Try the checks that the plan adds or changes, and show that on a terminal."""
-    if not plan.checks:
+    """Try the checks and parameters that the plan adds or changes, and show that on a terminal."""
+    if not may_need_trial(plan):
         return CheckReport()
-    with terminal.progress("trying checks"):
+    with terminal.progress("trying checks" if plan.checks else "checking the change"):
         return try_checks(root, plan)
 
 
-def warn_of_checks(root: Root, plan: Plan) -> bool:
-    """Try the plan's checks, and warn of those that did not pass. Return True if one fails or cannot run."""
+def warn_of_checks(root: Root, plan: Plan) -> str:
+    """Try the plan's checks and parameters, and warn of those that did not pass.
+
+    Return the text for `ask_to_go_ahead` if one has failed, or else "".
+    """
     report = tried_checks(root, plan)
     terminal.warn(*report.warnings)
     if report.failures:
         json_answer.add_fields(failed_checks=report.failures)
-    return bool(report.failures)
+    objections = [FAILED_CHECK] if report.failures != report.rejections else []
+    if report.rejections:
+        objections.append(REJECTED_PARAMETERS)
+    return "; it ".join(objections)
 
 
 def can_ask() -> bool:

@@ -18,4 +18,6 @@ a control, without the mounts and addresses that the standby lacks.
     running     one drill
     suggestion  for `ha config check`, where the regular drill is off
     background  repeats the drill when it is due
+
+`changed_parameters` uses the same jobs to validate a change before it is written.
 """

@@ -51,6 +51,10 @@ class Step(msgspec.Struct, frozen=True, kw_only=True):
         return self.is_probe or self.operation in {"monitor", "notify", "meta-data", "delete", "cancel"}
 
     @property
+    def applies_parameters(self) -> bool:
+        return self.operation in ("start", "reload", "reload-agent")
+
+    @property
     def is_interruption(self) -> bool:
         """Return True if the step interrupts a service."""
         return self.operation in ("stop", "demote", "fence")

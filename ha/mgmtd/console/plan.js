@@ -43,7 +43,7 @@ function stepTable(label, steps) {
 
 function warningsOf({ warnings = [], failed_checks: failed = [] }) {
   return [
-    failed.length > 0 && h("div", { role: "alert" }, notice("error", "A check was tried, and has failed", bullets(failed.map(prose)))),
+    failed.length > 0 && h("div", { role: "alert" }, notice("error", "A check or a parameter was tried, and has failed", bullets(failed.map(prose)))),
     warnings.filter((text) => !failed.includes(text)).map(warningNotice),
   ];
 }
@@ -75,7 +75,7 @@ export function remarksView(plan) {
 
 /** Enable the button that confirms a plan. With a failed check or a `statement`, return the box to tick first. */
 export function consentTo({ failed_checks: failed = [] }, confirm, statement) {
-  const text = statement || (failed.length > 0 && "Make the change although the check fails, which can stop the service");
+  const text = statement || (failed.length > 0 && "Make the change although this has failed, which can stop the service");
   confirm.disabled = Boolean(text);
   return text && checkbox(text, h("input", { type: "checkbox", onchange: (event) => { confirm.disabled = !event.target.checked; } }));
 }

@@ -106,3 +106,20 @@ def test_a_plan_tries_a_url_with_a_secret_and_does_not_confirm_a_guess_of_it(clu
     (failure,) = right.json()["failed_checks"]
     assert "fails on n2: Connection refused" in failure and TOKEN not in right.text
     assert wrong.json()["warnings"] == right.json()["warnings"]
+
+
+def test_parameters_that_the_agent_rejects_are_reported_like_a_failed_check(cluster, mgmtd, file):
+    file.write_text(configuration("null, params: {op_sleep: long}"))
+    for command in (["resource", "set", "web", "op_sleep=long"], ["apply", file]):
+        ours, theirs = pty.openpty()
+        with open(ours, "r+b", buffering=0) as keyboard, open(theirs, "r+b", buffering=0) as terminal:
+            keyboard.write(b"n\n")
+            environment = control.environment(cluster.layout, "n3")
+            subprocess.run(["ha", *command], env=environment, stdin=terminal, stderr=terminal, timeout=120, check=False)
+            assert b"sets parameters that the agent rejects" in os.read(ours, 65536)
+    with mgmtd.client(create_token(cluster.layout.root("n1"), "parameters", Role.ADMIN)) as api:
+        wait_for(lambda: api.get("/v1/status").status_code == 200, "the token")
+        (failure,) = api.put("/v1/config?dry_run=true", content=file.read_text()).json()["failed_checks"]
+    assert "rejects the new parameters on n2: op_sleep must be a number" in failure
+    assert "op_sleep" not in cluster.run("n1", "cibadmin", "--query", "--scope", "resources").stdout
+    assert not cluster.run("n1", "ha", "resource", "set", "web", "op_sleep=0", "--dry-run").stderr
