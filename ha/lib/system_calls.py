@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Process and memory file descriptors, on any build of Python.
+"""Process and memory file descriptors, and renameat2, on any build of Python.
 
 A Python built against old kernel headers, as conda's and uv's are, lacks `os.pidfd_open`, `signal.pidfd_send_signal`,
 `os.memfd_create` and the seal constants even on a kernel that has them. The functions here use Python's own where they
 exist, and the C library otherwise. Setup and installation run this module before any dependency is installed.
 
-Source: pidfd_open(2), pidfd_send_signal(2), memfd_create(2), fcntl(2).
+Source: pidfd_open(2), pidfd_send_signal(2), memfd_create(2), fcntl(2), rename(2).
 """
 
 from __future__ import annotations
@@ -20,6 +20,9 @@ F_ADD_SEALS = 1033
 F_SEAL_SEAL = 1
 F_SEAL_SHRINK = 2
 F_SEAL_GROW = 4
+RENAME_NOREPLACE = 1
+RENAME_EXCHANGE = 2
+_AT_FDCWD = -100
 
 # By number, because glibc has wrappers only since 2.36. Alpha, IA-64 and MIPS count differently.
 _SYS_PIDFD_SEND_SIGNAL = 424
@@ -46,6 +49,11 @@ def memfd_create(name: str, flags: int = MFD_CLOEXEC) -> int:
     if hasattr(os, "memfd_create"):
         return os.memfd_create(name, flags)
     return _call_libc("memfd_create", os.fsencode(name), flags)
+
+
+def renameat2(source: str, target: str, flags: int) -> None:
+    """Rename a file, but only if the target is missing, or exchange the two."""
+    _call_libc("renameat2", _AT_FDCWD, os.fsencode(source), _AT_FDCWD, os.fsencode(target), flags)
 
 
 def _call_libc(function: str, *arguments: int | bytes) -> int:

@@ -14,6 +14,7 @@ A fork of Python costs more than most agents, so a runner takes further jobs whi
 session. It never has two at once: its death must not cost more than one call.
 
 * `spool` is the directory of jobs, claims, results and the worker's own records.
+* `reserve` has the spare files with which the spool works on a full file system.
 * `process` is the runner, which starts the agent, limits its time and output, and writes the result.
 * `builtin` runs a job that is a function call, without a new process.
 * `gate` lets an agent that starts a service have a session of its own.
@@ -23,7 +24,7 @@ session. It never has two at once: its death must not cost more than one call.
 * `places` has the agents' search paths and environment, and `secrets` the parameter values kept out of the CIB.
 * `check_commands` finds the command of a resource's check, and `network_check` is the function for HTTP and TCP.
 
-A job belongs to the process that creates its claim file, which link(2) makes atomic. That is a runner, or a restarted
+A job belongs to the process that creates its claim file, which is atomic. That is a runner, or a restarted
 worker, which thereby revokes the job. So a job never runs twice, and the worker always learns if it did not run.
 
 The spool is in the run directory, which a reboot empties. It only has to survive processes, so nothing is fsynced. This

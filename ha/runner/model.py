@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import errno
 from typing import Literal
 
 import msgspec
@@ -11,6 +12,10 @@ MAX_JOB_BYTES = 4_000_000
 MAX_RESULT_BYTES = 8_000_000
 MAX_OUTPUT_BYTES = 65_536
 """The default limit on what is kept of an agent's standard output (its beginning) and standard error (its end)."""
+SHORTAGES = frozenset(
+    {errno.EAGAIN, errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM, errno.ENOSPC, errno.EDQUOT, errno.EROFS}
+)
+"""The errors which mean that the node is short of processes, descriptors, memory or writable space."""
 VIEW_RECORD = "view"
 """The record in lrmd's spool that holds the newest membership view in which a request was accepted. rmd removes it
 when the node starts."""
@@ -83,6 +88,11 @@ class End(msgspec.Struct, frozen=True, kw_only=True):
     started_ms: int = 0
     """The start time on CLOCK_BOOTTIME."""
     exec_ms: int = 0
+
+    @property
+    def is_own_error(self) -> bool:
+        """True if the job has failed by an error of the worker or its runner, which shows nothing about the agent."""
+        return self.fate == "lost" or (self.fate == "not started" and self.code in SHORTAGES)
 
     @property
     def has_output(self) -> bool:

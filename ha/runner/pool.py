@@ -52,6 +52,7 @@ class _Request(Struct, eq=False):
     """From this time on, a runner is forked for the job if it is still waiting."""
     may_retry: bool = True
     """The job goes to another runner if its runner dies before claiming it."""
+    is_killed: bool = False
 
 
 class _Runner(Struct, eq=False):
@@ -104,7 +105,7 @@ class Pool:
             return
         runner = self._busy[job_id]
         assert runner.request is not None
-        runner.request.may_retry = False
+        runner.request.is_killed = True
         self._kill(runner)
 
     def _assign(self) -> None:
@@ -190,12 +191,14 @@ class Pool:
         if request is None:
             return
         del self._busy[request.job_id]
-        if request.may_retry and not self._spool.is_claimed(request.job_id):
+        if request.is_killed or self._spool.is_claimed(request.job_id):
+            request.on_done(None)
+        elif request.may_retry:
             request.may_retry = False
             self._waiting[request.job_id] = request
             self._assign()
         else:
-            request.on_done(None)
+            request.on_done(End(fate="not started", code=errno.EAGAIN))
 
     def _retire_idle(self) -> None:
         """End the runners that have been idle for RETIRE_AFTER_MS, and set a timer for the next."""

@@ -348,7 +348,10 @@ def _start(job: Job, opened: list[int], register: Register | None) -> Child:
             pid = _fork(job.argv, job, streams, user=uid, group=gid, extra_groups=(), process_group=0)
         else:
             pid = _spawn(job.argv, job, streams, setpgroup=0)
-    opened.append(pidfd := system_calls.pidfd_open(pid))
+    try:
+        opened.append(pidfd := system_calls.pidfd_open(pid))
+    except OSError as error:  # the agent runs, so the job is lost, and must not count as "not started"
+        raise RuntimeError(f"cannot watch the agent of job {job.id}: {error}") from error
     return Child(pid, pidfd, stdout, stderr)
 
 
@@ -425,15 +428,13 @@ def _watch(child: Child, limit_ms: int, stdout: Capture, stderr: Capture) -> boo
         poll.register(descriptor, select.POLLIN)
     while True:
         left_ms = deadline_ms - boottime_ms()
-        if left_ms <= 0:
-            return False
-        ready = dict(poll.poll(min(left_ms, MAX_POLL_MS)))
+        ready = dict(poll.poll(min(max(left_ms, 0), MAX_POLL_MS)))  # a runner that was stalled looks once more
         has_exited = child.pidfd in ready
         for descriptor, capture in captures.items():
             if has_exited or descriptor in ready:
                 _read(descriptor, capture, MAX_LAST_READS if has_exited else 1)
-        if has_exited:
-            return True
+        if has_exited or left_ms <= 0:
+            return has_exited
 
 
 def _read(descriptor: int, capture: Capture, max_reads: int) -> None:

@@ -12,13 +12,16 @@ from collections.abc import Callable
 
 from ha.lib import system_calls
 from ha.runner.builtin import Builtin
-from ha.runner.model import Adopted, AdoptedJob, End, Holder, Job
+from ha.runner.model import SHORTAGES, Adopted, AdoptedJob, End, Holder, Job
 from ha.runner.pool import Pool, Watcher
 from ha.runner.process import has_ended, kill_session, start_ticks
 from ha.runner.spool import REVOKED, Spool, SpoolError
 
 UNNAMED = Holder(-1, -1)
 """Stands for a runner whose claim file is unreadable. It counts as dead, and no process is killed for it."""
+
+RETRY_MS = 250
+"""The pause before a record that could not be written, or a result that could not be read, is tried again."""
 
 OnEnd = Callable[[End], None]
 
@@ -32,6 +35,9 @@ class Runners:
         self._pool = Pool(spool, watcher, builtin)
         self._pidfds: dict[str, int] = {}
         """The runner of each adopted job."""
+        self._unsaved: dict[str, tuple[bytes | None, list[str]]] = {}
+        """The records that could not be written, by name, each with the jobs that are kept until it is."""
+        self._is_retrying = False
 
     def close(self) -> None:
         """Stop watching the runners, which finish their jobs."""
@@ -39,6 +45,7 @@ class Runners:
             self._watcher.unwatch(pidfd)
             os.close(pidfd)
         self._pidfds.clear()
+        self._unsaved.clear()
         self._pool.close()
 
     def start(self, job: Job, on_end: OnEnd, wait_ms: int = 0) -> None:
@@ -101,18 +108,32 @@ class Runners:
         """Replace the record `name`, or delete it if `data` is None. Then delete the finished job `drop`, if one is
         given.
 
-        In this order, a job's result is always in the spool or in the record. An error is returned, and the job is
-        kept.
+        In this order, a job's result is always in the spool or in the record. An error is returned. The job is
+        then kept, and the write is repeated until it succeeds or a newer one replaces it.
         """
+        _, jobs = self._unsaved.pop(name, (None, []))
+        return self._save(name, data, [*jobs, drop] if drop else jobs)
+
+    def _save(self, name: str, data: bytes | None, jobs: list[str]) -> OSError | None:
         try:
             self.spool.keep(name, data)
         except OSError as error:
+            self._unsaved[name] = data, jobs
+            if not self._is_retrying:
+                self._is_retrying = True
+                self._watcher.call_at(self._watcher.now() + RETRY_MS, self._save_again)
             return error
         except SpoolError as error:
             return OSError(str(error))
-        if drop:
-            self.drop(drop)
+        for job_id in jobs:
+            self.drop(job_id)
+        self.spool.hold_reserve()
         return None
+
+    def _save_again(self) -> None:
+        unsaved, self._unsaved, self._is_retrying = self._unsaved, {}, False
+        for name, (data, jobs) in unsaved.items():
+            self._save(name, data, jobs)
 
     def kill(self, job_id: str) -> None:
         """Kill the job's runner and agent. Its fate is then "lost", unless the result had already been written."""
@@ -147,6 +168,11 @@ class Runners:
             end = self.spool.result(job_id)
         except SpoolError as error:
             end = End(fate="lost", stderr=str(error).encode())
+        except OSError as error:
+            if error.errno not in SHORTAGES:
+                raise
+            self._watcher.call_at(self._watcher.now() + RETRY_MS, lambda: self._ended(job_id, on_end))
+            return
         if end is None:
             end = End(fate="lost")
         if end.fate == "lost":

@@ -5,14 +5,13 @@ ID.job     the job, written by the worker before it asks for a runner
 ID.claim   the runner that took the job, or pid 0 if a restarted worker revoked it
 ID.result  the job's result
 records/   the worker's own state, for its restarts
-reserve    disk space that is released if the file system is full
+spares/    the files that are used instead of new ones if the file system is full (`ha.runner.reserve`)
 boot       identifies the boot that the other files belong to
 """
 
 from __future__ import annotations
 
 import contextlib
-import errno
 import hashlib
 import os
 import re
@@ -24,15 +23,19 @@ from urllib.parse import quote, unquote
 import msgspec
 from msgspec.msgpack import Decoder
 
-from ha.lib import proc
+from ha.lib import proc, system_calls
 from ha.root import kernel_boot_id
 from ha.runner.model import MAX_JOB_BYTES, MAX_RESULT_BYTES, End, Holder, Job
+from ha.runner.reserve import NO_SPACE, SIZES, Reserve, unpacked
 
 MAX_RECORD_BYTES = 4_000_000
 MAX_HOLDER_BYTES = 4_096
 MAX_FILE_NAME_LENGTH = 200
-RESERVE = "reserve"
-RESERVE_BYTES = 1 << 18
+JOB_SUFFIXES = ("job", "result", "claim")
+SPARES_FOR_JOBS = 64
+"""The reserve has this many small spares, and one for each record. That is enough for 21 jobs at a time."""
+SHORTENED_OUTPUT_BYTES = 2_048
+"""What is kept of each output stream if a result fits into no spare."""
 REVOKED = Holder(0, 0)
 JOB_ID = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,127}")
 
@@ -56,6 +59,8 @@ class Spool:
         self.directory = directory
         self.records_directory = directory / "records"
         self._prefix = f"{directory}/"  # paths are strings on the way of a job: pathlib would double its cost
+        self._reserve = Reserve(self._prefix + "spares")
+        self._is_reserve_right = False
         self.records_directory.mkdir(mode=0o700, parents=True, exist_ok=True)
 
     def boot(self) -> str:
@@ -74,7 +79,7 @@ class Spool:
 
     def expire(self) -> None:
         """Make the next call of `boot` delete all jobs and records, as after a reboot."""
-        _remove(self._prefix + "boot")
+        self._remove(self._prefix + "boot")
 
     # Jobs ------------------------------------------------------------------------------------------------------------
 
@@ -83,7 +88,7 @@ class Spool:
         data = msgspec.msgpack.encode(job)
         if len(data) > MAX_JOB_BYTES:
             raise SpoolError(f"job {job.id}: {len(data)} bytes exceed the limit of {MAX_JOB_BYTES}")
-        self._write(self._path(job.id, "job"), data)
+        self._write(self._path(job.id, "job"), data, is_job=True)
 
     def read_job(self, job_id: str) -> Job:
         job = self._decode(self._path(job_id, "job"), MAX_JOB_BYTES, _JOB)
@@ -96,16 +101,16 @@ class Spool:
         return sorted(job_id for job_id, _, suffix in names if suffix == "job" and JOB_ID.fullmatch(job_id))
 
     def claim(self, job_id: str, holder: Holder) -> bool:
-        """Claim the job for `holder`, and return False if it is already claimed. link(2) makes this atomic."""
+        """Claim the job for `holder`, and return False if it is already claimed. The claim is atomic."""
         path = self._path(job_id, "claim")
         scratch = f"{path}-{os.getpid()}"
         self._create(scratch, msgspec.msgpack.encode(holder))
         try:
-            os.link(scratch, path)
+            _name_exclusively(scratch, path)
         except FileExistsError:
             return False
         finally:
-            os.unlink(scratch)
+            self._remove(scratch)
         return True
 
     def update_claim(self, job_id: str, holder: Holder) -> None:
@@ -119,7 +124,13 @@ class Spool:
         return self._decode(self._path(job_id, "claim"), MAX_HOLDER_BYTES, _HOLDER)
 
     def write_result(self, job_id: str, end: End) -> None:
-        self._write(self._path(job_id, "result"), msgspec.msgpack.encode(end))
+        """Write a job's result. Its output is shortened if the file system has no room for all of it."""
+        try:
+            self._write(self._path(job_id, "result"), msgspec.msgpack.encode(end))
+        except OSError as error:
+            if error.errno not in NO_SPACE:
+                raise
+            self._write(self._path(job_id, "result"), msgspec.msgpack.encode(_shortened(end)))
 
     def result(self, job_id: str) -> End | None:
         return self._decode(self._path(job_id, "result"), MAX_RESULT_BYTES, _END)
@@ -129,8 +140,8 @@ class Spool:
 
         The job file goes first, so that `sweep` removes the rest after a crash.
         """
-        for suffix in ("job", "result", "claim"):
-            _remove(self._path(job_id, suffix))
+        for suffix in JOB_SUFFIXES:
+            self._remove(self._path(job_id, suffix))
         self.hold_reserve()
 
     def sweep(self) -> None:
@@ -144,7 +155,7 @@ class Spool:
             else:
                 is_leftover = suffix in ("claim", "result") and job_id not in known
             if is_leftover:
-                path.unlink(missing_ok=True)
+                self._remove(str(path))
 
     # Records ---------------------------------------------------------------------------------------------------------
 
@@ -152,10 +163,12 @@ class Spool:
         """Replace the record `name`, or delete it if `data` is None."""
         path = f"{self._prefix}records/{_file_name(name)}"
         if data is None:
-            _remove(path)
+            self._remove(path)
             return
         if len(data) > MAX_RECORD_BYTES:
             raise SpoolError(f"record {name}: {len(data)} bytes exceed the limit of {MAX_RECORD_BYTES}")
+        if not os.path.exists(path):
+            self._is_reserve_right = False
         self._write(path, msgspec.msgpack.encode((name, data)))
 
     def records(self) -> tuple[dict[str, bytes], list[str]]:
@@ -179,44 +192,54 @@ class Spool:
     def _path(self, job_id: str, suffix: str) -> str:
         return f"{self._prefix}{job_id}.{suffix}"
 
-    def _write(self, path: str, data: bytes) -> None:
+    def _write(self, path: str, data: bytes, *, is_job: bool = False) -> None:
         directory, _, name = path.rpartition("/")
         scratch = f"{directory}/.{name}-{os.getpid()}"
+        self._create(scratch, data, is_job=is_job)
         try:
-            self._create(scratch, data)
-            os.rename(scratch, path)
+            if _spare_size(path):  # a plain rename would free it
+                system_calls.renameat2(scratch, path, system_calls.RENAME_EXCHANGE)
+                self._remove(scratch)
+            else:
+                os.rename(scratch, path)
         except OSError:
-            _remove(scratch)
+            self._remove(scratch)
             raise
 
-    def _create(self, path: str, data: bytes) -> None:
-        """Create a file, and release the reserve if the disk is full.
-
-        A stop that failed for lack of space would fence the node.
-        """
+    def _create(self, path: str, data: bytes, *, is_job: bool = False) -> None:
+        """Create a file, from a spare if the file system is full."""
         try:
             _create(path, data)
         except OSError as error:
-            if error.errno != errno.ENOSPC or not (self.directory / RESERVE).exists():
+            self._remove(path)
+            if error.errno not in NO_SPACE or (is_job and not self._has_spares_for_another_job()):
                 raise
-            (self.directory / RESERVE).unlink()
-            _create(path, data)
+            self._is_reserve_right = False
+            if not self._reserve.take(path, data):
+                raise
+
+    def _has_spares_for_another_job(self) -> bool:
+        """Return True if a new job leaves spares for the claims and results of all jobs, and to replace a record."""
+        suffixes = [name.rpartition(".")[2] for name in os.listdir(self.directory)]
+        written = sum(suffix in JOB_SUFFIXES for suffix in suffixes)
+        return self._reserve.count() > len(JOB_SUFFIXES) * (suffixes.count("job") + 1) - written
+
+    def _remove(self, path: str) -> None:
+        with contextlib.suppress(FileNotFoundError):
+            if size := _spare_size(path):
+                self._is_reserve_right = False
+                self._reserve.give_back(path, size)
+            else:
+                os.unlink(path)
 
     def hold_reserve(self) -> None:
-        """Allocate the reserve file if it is missing. If the disk is full, a later call tries again."""
-        reserve = self._prefix + RESERVE
-        if os.path.exists(reserve):
+        """Allocate the spares that are missing. If the file system is full, a later call tries again."""
+        if self._is_reserve_right:
             return
-        try:
-            descriptor = os.open(reserve, os.O_WRONLY | os.O_CREAT | os.O_CLOEXEC, 0o600)
-        except OSError:
-            return  # the disk is too full even for an empty file
-        try:
-            os.posix_fallocate(descriptor, 0, RESERVE_BYTES)
-        except OSError:
-            os.unlink(reserve)
-        finally:
-            os.close(descriptor)
+        with contextlib.suppress(OSError):
+            self._remove(self._prefix + "reserve")  # of releases before 0.5.0
+            self._reserve.fill(SPARES_FOR_JOBS + len(os.listdir(self.records_directory)))
+            self._is_reserve_right = True
 
     def _decode(self, path: str, limit: int, decoder: Decoder[T]) -> T | None:
         data = _read(path, limit)
@@ -228,12 +251,37 @@ class Spool:
             raise SpoolError(f"{path}: {error}") from error
 
 
+def _shortened(end: End) -> End:
+    stdout, stderr = end.stdout[:SHORTENED_OUTPUT_BYTES], end.stderr[-SHORTENED_OUTPUT_BYTES:]
+    dropped = len(end.stdout) + len(end.stderr) - len(stdout) - len(stderr)
+    return msgspec.structs.replace(end, stdout=stdout, stderr=stderr, dropped_bytes=end.dropped_bytes + dropped)
+
+
 # These avoid Python's file objects, which are slower, and each page that a runner touches is copied.
 
 
-def _remove(path: str) -> None:
-    with contextlib.suppress(FileNotFoundError):
-        os.unlink(path)
+def _spare_size(path: str) -> int:
+    """Return the file's size if it is a spare, or can serve as one. Otherwise return 0."""
+    try:
+        size = os.stat(path).st_size
+    except FileNotFoundError:
+        return 0
+    return size if size in SIZES else 0
+
+
+def _name_exclusively(scratch: str, path: str) -> None:
+    """Give a file the name `path`, or raise FileExistsError.
+
+    Not every file system can rename like that. But a spare must have only one name, and a link may need a free inode.
+    """
+    if not _spare_size(scratch):
+        try:
+            os.link(scratch, path)
+            return
+        except OSError as error:
+            if error.errno not in NO_SPACE:
+                raise
+    system_calls.renameat2(scratch, path, system_calls.RENAME_NOREPLACE)
 
 
 def _create(path: str, data: bytes) -> None:
@@ -253,15 +301,22 @@ def _read(path: str, limit: int) -> bytes | None:
     except FileNotFoundError:
         return None
     try:
-        size = os.fstat(descriptor).st_size
-        if size > limit:
+        status = os.fstat(descriptor)
+        if status.st_size > limit and status.st_size not in SIZES:
             raise SpoolError(f"{path}: more than {limit} bytes")
         parts: list[bytes] = []
-        while part := os.read(descriptor, size + 1):  # a spool file never changes
+        while part := os.read(descriptor, status.st_size + 1):
             parts.append(part)
-        return b"".join(parts)
     finally:
         os.close(descriptor)
+    try:
+        if status.st_size in SIZES and os.stat(path).st_ino != status.st_ino:
+            return _read(path, limit)  # the spare was replaced meanwhile, and may have been used for another file
+        return unpacked(b"".join(parts), limit)
+    except FileNotFoundError:
+        return None
+    except ValueError as error:
+        raise SpoolError(f"{path}: {error}") from error
 
 
 def _file_name(name: str) -> str:

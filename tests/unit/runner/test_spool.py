@@ -15,7 +15,9 @@ from hypothesis import strategies as st
 
 from ha.runner import spool as spool_module
 from ha.runner.model import End, Holder, Job
-from ha.runner.spool import MAX_RECORD_BYTES, RESERVE, REVOKED, Spool, SpoolError
+from ha.runner.runners import Runners
+from ha.runner.spool import MAX_RECORD_BYTES, REVOKED, SHORTENED_OUTPUT_BYTES, Spool, SpoolError
+from tests.unit.runner.watching import Waiter
 
 
 @pytest.fixture
@@ -130,23 +132,71 @@ def test_sweep_removes_stale_files_and_keeps_those_being_written(spool: Spool) -
     assert spool.records()[0] == {"r": b"x"}
 
 
-def test_the_reserve_lets_a_job_be_written_to_a_full_file_system(spool: Spool, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A resource must be stopped even if another program has filled /run."""
+def fill_up(spool: Spool, monkeypatch: pytest.MonkeyPatch) -> None:
+    """From now on no file can be created, as if another program took all space that becomes free."""
+
+    def refuse(*_arguments: object) -> None:
+        raise OSError(errno.ENOSPC, "No space left on device")
+
     spool.hold_reserve()
-    reserve = spool.directory / RESERVE
-    create = spool_module._create
+    monkeypatch.setattr(spool_module, "_create", refuse)
+    monkeypatch.setattr(os, "posix_fallocate", refuse)
+    monkeypatch.setattr(os, "link", refuse)
 
-    def write(path: str, data: bytes) -> None:
-        if reserve.exists():
-            raise OSError(errno.ENOSPC, "No space left on device")
-        create(path, data)
 
-    monkeypatch.setattr(spool_module, "_create", write)
-    spool.write_job(job("j"))
-    assert spool.claim("j", Holder(1, 1))
-    assert spool.jobs() == ["j"]
-    spool.drop("j")
-    assert reserve.exists(), "the reserve must be recreated"
+def spares(spool: Spool) -> int:
+    return len(os.listdir(spool.directory / "spares"))
+
+
+def test_a_full_file_system_serves_any_number_of_jobs(spool: Spool, monkeypatch: pytest.MonkeyPatch) -> None:
+    spool.keep("r", b"before")
+    fill_up(spool, monkeypatch)
+    before = spares(spool)
+    for number in range(100):
+        written = job(f"j{number}", stdin=random.Random(number).randbytes(number * 200))
+        spool.write_job(written)
+        assert spool.claim(written.id, Holder(1, 1)) and not spool.claim(written.id, REVOKED)
+        spool.update_claim(written.id, Holder(1, 1, Holder(2, 2)))
+        spool.write_result(written.id, End(fate="exited", code=number))
+        spool.keep("r", b"%d" % number)
+        restarted = Spool(spool.directory)
+        assert (restarted.read_job(written.id), restarted.result(written.id).code) == (written, number)
+        assert restarted.claimant(written.id) == Holder(1, 1, Holder(2, 2))
+        assert restarted.records() == ({"r": b"%d" % number}, [])
+        spool.drop(written.id)
+    assert spares(spool) == before - 1
+    monkeypatch.undo()
+    spool.keep("r", b"after")
+    spool.hold_reserve()
+    assert spares(spool) == before
+
+
+def test_every_job_that_a_full_spool_accepts_can_end(spool: Spool, monkeypatch: pytest.MonkeyPatch) -> None:
+    fill_up(spool, monkeypatch)
+    with pytest.raises(OSError, match="No space"):
+        for number in range(100):
+            spool.write_job(job(f"j{number}"))
+    assert len(spool.jobs()) == 21
+    output = random.Random(1).randbytes(60_000)
+    for job_id in spool.jobs():
+        assert spool.claim(job_id, Holder(1, 1))
+        spool.write_result(job_id, End(fate="exited", code=7, stdout=output, stderr=output[::-1]))
+    spool.keep("r", b"x")
+    ends = [spool.result(job_id) for job_id in spool.jobs()]
+    assert {(end.code, end.stdout) for end in ends} == {(7, output), (7, output[:SHORTENED_OUTPUT_BYTES])}
+
+
+def test_a_record_is_written_when_there_is_space_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    spool, waiter = Spool(tmp_path), Waiter()
+    runners, large = Runners(spool, waiter), random.Random(1).randbytes(200_000)
+    spool.write_job(job("first"))
+    spool.write_job(job("second"))
+    fill_up(spool, monkeypatch)
+    assert runners.keep("r", large + b"1", "first") and runners.keep("r", large + b"2", "second")
+    assert (spool.jobs(), spool.records()) == (["first", "second"], ({}, []))
+    monkeypatch.undo()
+    waiter.until(lambda: not spool.jobs())
+    assert spool.records() == ({"r": large + b"2"}, [])
 
 
 def test_failing_to_create_the_reserve_is_not_fatal(spool: Spool, monkeypatch: pytest.MonkeyPatch) -> None:
