@@ -249,6 +249,8 @@ class RecurringLine(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     timeouts: int = 0
     """The latest runs that have timed out in a row, while that is no failure."""
     tolerated_timeouts: int = 0
+    obstacle: str = ""
+    """Why the pending run is being tried again without counting as failed, or "" if it is not."""
 
     @property
     def is_overdue(self) -> bool:
@@ -266,6 +268,8 @@ class OperationLine(msgspec.Struct, frozen=True, kw_only=True):
     """The time for which it has been running, or else waiting."""
     is_running: bool
     node: str = ""
+    obstacle: str = ""
+    """Why it is being tried again without counting as failed, or "" if it is not."""
 
 
 class FailingCheck(msgspec.Struct, frozen=True, kw_only=True):

@@ -15,6 +15,7 @@ from ha.client.status.votes import vote_problems
 from ha.config.name_lists import listed
 from ha.crm.msg import NodeReport
 from ha.lib.masking import mask
+from ha.lrm.msg import OperationLine, RecurringLine
 from ha.pe.core.status.failcounts import base_name
 from ha.pe.model.cluster import Cluster
 
@@ -38,6 +39,7 @@ def live_findings(cluster: Cluster, observed: Observations) -> Iterator[Finding]
     yield from _failing_checks(reports)
     yield from _slow_monitors(reports)
     yield from _tolerated_timeouts(reports)
+    yield from _retried_operations(reports)
     if votings:
         lacking = [name for name in sorted(reports) if name not in votings or name not in receptions]
         earlier = [name for name in lacking if reports[name].release.startswith("0.3.")]
@@ -82,6 +84,16 @@ def _tolerated_timeouts(reports: Mapping[str, NodeReport]) -> Iterator[Problem]:
             count = f"{each.timeouts} of the {each.tolerated_timeouts + 1} times in a row that make {name} fail"
             text = f"the {each.operation} of {name} on {node} has timed out {count}"
             yield warning("monitor-timed-out", [name, node], text, _load_remedy(node))
+
+
+def _retried_operations(reports: Mapping[str, NodeReport]) -> Iterator[Problem]:
+    """Yield a warning for each resource with an operation that lrmd is trying again. It ends with a result."""
+    for node, report in sorted(reports.items()):
+        lines: list[RecurringLine | OperationLine] = [*report.recurring, *report.operations]
+        for each in (line for line in lines if line.obstacle):
+            name = base_name(each.resource_id)
+            text = mask(f"the {each.operation} of {name} on {node} has no result, and is tried again: {each.obstacle}")
+            yield warning("operation-retried", [name, node], text, f"remove the cause on {node}, or {name} will fail")
 
 
 def _load_remedy(node: str) -> str:

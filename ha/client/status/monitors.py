@@ -36,7 +36,7 @@ def monitor_findings(run: SchedulerRun, observed: Observations, *, is_settled: b
             text = f"{_name(monitor)} does not run, although the CIB has it: a failure would go unnoticed"
             refresh = f"crm_resource --refresh -r {base_name(monitor.resource)}"
             yield error("monitor-missing", subjects, text, f"the DC starts it again within 30 s; if not: {refresh}")
-        elif line.is_overdue:
+        elif line.is_overdue and not line.obstacle:  # that has the warning operation-retried
             text = f"{_name(monitor)} is overdue: a failure would go unnoticed"
             remedy = f"check the load on {monitor.node}, and run there: ha log show"
             yield error("monitor-overdue", subjects, text, remedy)

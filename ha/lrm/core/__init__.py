@@ -12,7 +12,7 @@
     slots            limits how many operations run at once
     jobs             starts agents and tracks them while they run
     forwarding       passes the operations of fence devices to stonithd, and those of connections to connectd
-    completion       reports and saves results
+    completion       reports and saves results, and retries after lrmd's own errors (`ha.lrm.model.own_errors`)
     checks           holds back the success of a start or monitor until the resource's check has decided
     check_trials     tries checks that are about to be configured
     excuses          drops the timeouts of monitors while the peer of a two-node cluster is not fenced

@@ -6,8 +6,8 @@
                           └─ pause ──┘
     monitor succeeds ──► check ──► has failed `failures` times in a row: failure; otherwise the agent's result
 
-An attempt that fails by lrmd's own error, such as a killed runner, is no evidence against the service. A monitor counts
-such attempts only when they have gone on for its timeout, because nothing would then find a frozen service.
+An attempt that fails by lrmd's own error, such as a killed runner, is no evidence against the service. The monitor is
+then tried again, as after any such error (`ha.lrm.model.own_errors`).
 
 The task keeps its slot meanwhile, and the agent's job stays in the spool. A restarted lrmd therefore gets the agent's
 result again, and repeats the check.
@@ -136,9 +136,12 @@ class Checks:
 
     def _judge_monitor(self, held: _Held, result: CheckResult) -> Ending:
         queue, check = held.queue, held.check
-        # An attempt without a verdict must not make a failed monitor succeed.
-        if self._excuse_own_error(held, result) and queue.check_failures < check.failures:
-            return self._end(held, held.outcome)
+        is_promoted = held.outcome.rc in (codes.RUNNING_PROMOTED, codes.DEGRADED_PROMOTED)
+        rc = codes.FAILED_PROMOTED if is_promoted else codes.ERR_GENERIC
+        failed = replace(held.outcome, rc=rc, output="", is_check_failure=True)
+        if result.is_own_error:
+            reason = f"cannot run {check}: {result.failure}"
+            return self._end(held, replace(failed, exit_reason=reason, is_inconclusive=True))
         count = min(queue.check_failures + 1, check.failures) if result.failure else 0
         if count != queue.check_failures:
             failing = FailingCheck(
@@ -151,24 +154,8 @@ class Checks:
             self._outbox.log("warning" if count else "info", f"{queue.resource.id}: {check} {text}")
         if count < check.failures:
             return self._end(held, held.outcome)
-        is_promoted = held.outcome.rc in (codes.RUNNING_PROMOTED, codes.DEGRADED_PROMOTED)
-        rc = codes.FAILED_PROMOTED if is_promoted else codes.ERR_GENERIC
         times = f" {count} times in a row" if count > 1 else ""
-        reason = f"{check} failed{times}: {result.failure}"
-        return self._end(held, replace(held.outcome, rc=rc, exit_reason=reason, output="", is_check_failure=True))
-
-    def _excuse_own_error(self, held: _Held, result: CheckResult) -> bool:
-        """Record whether a monitor's attempt failed by lrmd's own error, and return True while that does not count."""
-        monitor, limit_ms = held.task.recurring, timeout_ms(held.task.request)
-        assert monitor is not None
-        if not result.is_own_error:
-            monitor.unchecked_since = None
-            return False
-        if monitor.unchecked_since is None:
-            monitor.unchecked_since = self._outbox.now
-            text = f"cannot run {held.check}: {result.failure}; it counts as failing if this lasts {limit_ms} ms"
-            self._outbox.log("warning", f"{held.queue.resource.id}: {text}")
-        return self._outbox.now < monitor.unchecked_since + limit_ms
+        return self._end(held, replace(failed, exit_reason=f"{check} failed{times}: {result.failure}"))
 
     def _end(self, held: _Held, outcome: AgentResult) -> Ending:
         job = held.task.job

@@ -18,7 +18,7 @@ from ha.lrm.core.resources import Resources
 from ha.lrm.core.slots import Slots
 from ha.lrm.core.stop_escalation import StopEscalation
 from ha.lrm.core.watches import Watches
-from ha.lrm.model import codes, tolerance
+from ha.lrm.model import codes, own_errors, tolerance
 from ha.lrm.model.execution import (
     AgentResult,
     CheckResult,
@@ -26,7 +26,7 @@ from ha.lrm.model.execution import (
     ProcessesKilled,
 )
 from ha.lrm.model.peers import CRMD
-from ha.lrm.model.queue import HAS_MIGRATED, RELOADS, STOP, Recurring, ResourceQueue, Task, timeout_ms
+from ha.lrm.model.queue import HAS_MIGRATED, OVERTAKEN, RELOADS, STOP, STOPS, Recurring, ResourceQueue, Task, timeout_ms
 from ha.lrm.model.results import check_failures_in_a_row, describe, failure_details, refused_result, repeats, result_of
 from ha.lrm.msg import (
     OperationResult,
@@ -49,6 +49,7 @@ class Completion:
         watches: Watches,
         forwarding: Forwarding,
         excuses: Excuses,
+        stall_timeout_ms: int,
     ) -> None:
         self._outbox = outbox
         self._resources = resources
@@ -59,6 +60,7 @@ class Completion:
         self._watches = watches
         self._forwarding = forwarding
         self._excuses = excuses
+        self._stall_timeout_ms = stall_timeout_ms
         self._escalation = StopEscalation(outbox, jobs)
         self._checks = Checks(outbox, resources, jobs)
         self._wall_offset_ms = 0
@@ -67,23 +69,54 @@ class Completion:
         self._wall_offset_ms = offset_ms
 
     def on_job_ended(self, job: str, outcome: AgentResult) -> None:
-        """Handle the outcome of a job: report it, run a revoked task again, begin a check, or escalate a stop."""
+        """Handle the outcome of a job: report it, run the task again, begin a check, or escalate a stop."""
         task = self._jobs.find(job)
         assert task is not None
+        if outcome.status == "done":
+            task.killed = False  # lrmd itself was late, and the runner had finished
         if task.interrupted and outcome.status != "done":
             self.finish(job, replace(outcome, status="cancelled", exit_reason=URGENT_STOP))
         elif outcome.revoked:
-            self._requeue_revoked(self._jobs.release(job), task)
+            self._requeue(task)
+        elif self._retry(task, outcome):
+            return
         elif task.discard or not (self._checks.hold(task, outcome) or self._escalation.escalate(job, task, outcome)):
             self.finish(job, self._escalation.final_result(task, outcome))
 
     def on_check_result(self, attempt: str, result: CheckResult) -> None:
         if ending := self._checks.on_result(attempt, result):
-            self.finish(*ending)
+            self._on_checked(*ending)
 
     def on_check_timer(self, job: str) -> None:
         if ending := self._checks.on_timer(job):
-            self.finish(*ending)
+            self._on_checked(*ending)
+
+    def _on_checked(self, job: str, outcome: AgentResult) -> None:
+        task = self._jobs.find(job)
+        assert task is not None
+        if not self._retry(task, outcome):
+            self.finish(job, outcome)
+
+    def _retry(self, task: Task, outcome: AgentResult) -> bool:
+        """Have the task run again if its attempt has shown nothing about the resource. Return False if it counts."""
+        queue, now = self._resources.queues[task.request.resource.id], self._outbox.now
+        if task.discard or task.interrupted or queue.pending_cleanups or not own_errors.is_repeatable(task, outcome):
+            return False
+        # A stop that has been requested meanwhile makes the attempt needless, and must not wait for its repeats.
+        if task.request.operation not in STOPS and any(each.request.operation == "stop" for each in queue.waiting):
+            self._requeue(task, cancel=OVERTAKEN)
+            return True
+        since = now if task.retried_since is None else task.retried_since
+        limit_ms = own_errors.limit_ms(task, self._stall_timeout_ms)
+        if (due := own_errors.next_attempt_at(since, limit_ms, now)) is None:
+            return False
+        if task.retried_since is None:
+            text = f"{outcome.exit_reason}; it is tried again, and fails if this lasts {limit_ms} ms"
+            self._outbox.log("warning", f"{describe(task.request)} has no result: {text}")
+        task.retried_since, task.obstacle, task.delayed = since, outcome.exit_reason, True
+        self._outbox.arm_at(f"delay {task.serial} {queue.resource.id}", due)
+        self._requeue(task)
+        return True
 
     def cancel_unwanted_check(self) -> bool:
         """Finish one operation that must no longer wait for its check. Return False if there is none."""
@@ -107,19 +140,29 @@ class Completion:
         task = queue.end()
         self._slots.reconsider(queue)
         self._outbox.disarm(f"guard {job}")
+        if task.retried_since is not None and not own_errors.is_repeatable(task, outcome):
+            waited_ms = self._outbox.now - task.retried_since
+            self._outbox.log("info", f"{describe(task.request)} has ended, {waited_ms} ms after its first attempt")
         self._conclude(queue, task, outcome)
         self._jobs.start_ready()
 
-    def _requeue_revoked(self, queue: ResourceQueue, task: Task) -> None:
-        """Requeue an adopted task whose agent never started, or drop it if its result is no longer wanted."""
+    def _requeue(self, task: Task, cancel: str = "") -> None:
+        """Return a running task to its queue without a result, or drop it if that is no longer wanted.
+
+        With `cancel`, it is reported as cancelled for that reason. The job is deleted, so a restarted lrmd does not
+        know the request, and the crmd repeats it.
+        """
         job = task.job
-        task.attempt = STOP
+        queue = self._jobs.release(job)
+        task.attempt, task.killed = STOP, False
         queue.put_back()
         if task.discard or queue.pending_cleanups:
             queue.waiting.popleft()
+        elif cancel:
+            self._slots.reject_waiting(queue, [task], cancel)
         self._slots.reconsider(queue)
         self._outbox.disarm(f"guard {job}")
-        self._jobs.drop(job)
+        self._jobs.drop("" if task.worker else job)
         if queue.pending_cleanups:
             self._cleanup.finish(queue)
         self._jobs.start_ready()
@@ -152,6 +195,8 @@ class Completion:
             if again and queue.has_migrated:
                 self._slots.reject_waiting(queue, again, HAS_MIGRATED)
             return
+        if outcome.is_inconclusive and result.status == "timeout":  # its time is over, so it is not tolerated again
+            result = replace(result, status="error")
         self._conclude_run(queue, task, task.recurring, result, outcome.started_ms or task.begun_ms)
 
     def _conclude_run(

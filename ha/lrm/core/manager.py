@@ -95,7 +95,7 @@ MAX_HELD_MESSAGES = 10_000
 class ResourceManager:
     """The core of lrmd. `ha.lrm.core` lists its parts and rules."""
 
-    def __init__(self, *, node: str, max_parallel: int) -> None:
+    def __init__(self, *, node: str, max_parallel: int, stall_timeout_ms: int) -> None:
         self._node = node
         self._outbox = outbox = Outbox()
         self._resources = resources = Resources(outbox)
@@ -108,7 +108,7 @@ class ResourceManager:
         self._requests = Requests(outbox, resources, slots, jobs, recurring)
         self._excuses = excuses = Excuses(outbox)
         self._completion = Completion(
-            outbox, resources, slots, jobs, recurring, self._cleanup, watches, forwarding, excuses
+            outbox, resources, slots, jobs, recurring, self._cleanup, watches, forwarding, excuses, stall_timeout_ms
         )
         self._emergency_stop = EmergencyStop(outbox, resources, slots, jobs, self._requests)
         self._alerts = Alerts(outbox)

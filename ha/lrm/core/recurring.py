@@ -103,7 +103,7 @@ class RecurringOperations:
     def schedule_next_run(self, queue: ResourceQueue, known: Recurring) -> None:
         """Note that a run has ended, and arm the timer of the next."""
         known.ended_at = self._outbox.now
-        if not (queue.check_failures or known.timeouts) and known.unchecked_since is None:
+        if not (queue.check_failures or known.timeouts):
             known.alive_at = known.ended_at
         known.due_at = self._outbox.now + known.request.interval_ms
         self._outbox.arm_in(recurring_timer(queue, known), 0 if known.is_due_again else known.request.interval_ms)

@@ -21,6 +21,7 @@ from typing import Any
 from msgspec import Struct
 
 from ha.lrm.core.unit_steps import (
+    JOB,
     NO_SUCH_JOB,
     UNIT,
     UNKNOWN_METHOD,
@@ -74,6 +75,32 @@ def _has_ended(job: Job, wanted: frozenset[str]) -> Generator[Step, Any, bool]:
     if (yield from get_property(job.unit_path, UNIT, "ActiveState", str)) in wanted:
         return True
     return not (yield from _has_job(job.unit_path))
+
+
+def queued_job(path: str) -> Generator[Step, Any, tuple[int, str]]:
+    """Return the id and the type, such as "start", of the unit's waiting or running job, or else (0, "")."""
+    job = yield from get_property(path, UNIT, "Job", tuple)
+    while job[:1] != (0,):
+        if len(job) != 2 or not isinstance(job[0], int):
+            raise InvalidReply(f"unexpected value of property Job: {str(job)[:80]}")
+        try:
+            return job[0], (yield from get_property(object_path(job[1:]), JOB, "JobType", str))
+        except Refused:
+            former, job = job, (yield from get_property(path, UNIT, "Job", tuple))
+            if job == former:  # otherwise the job has ended between the two calls
+                raise
+    return 0, ""
+
+
+def cancel_job(path: str) -> Generator[Step, Any, None]:
+    """Cancel the unit's job, if it has one."""
+    number, _ = yield from queued_job(path)
+    try:
+        if number:
+            yield Ask("CancelJob", "u", (number,))
+    except Refused as refusal:
+        if refusal.name != NO_SUCH_JOB:
+            raise
 
 
 def _has_job(path: str) -> Generator[Step, Any, bool]:

@@ -18,6 +18,7 @@ from msgspec import Struct
 MANAGER_PATH = "/org/freedesktop/systemd1"
 MANAGER = "org.freedesktop.systemd1.Manager"
 UNIT = "org.freedesktop.systemd1.Unit"
+JOB = "org.freedesktop.systemd1.Job"
 SERVICE = "org.freedesktop.systemd1.Service"
 PROPERTIES = "org.freedesktop.DBus.Properties"
 NO_SUCH_UNIT = "org.freedesktop.systemd1.NoSuchUnit"
@@ -32,6 +33,9 @@ NOT_ON_THE_BUS = tuple(
     for name in ("ServiceUnknown", "NameHasNoOwner", "TimedOut", "Timeout", "Disconnected", "Spawn.ChildExited")
 )
 """The bus's errors for a call that it could not deliver to systemd."""
+OVERLOADED = tuple(f"org.freedesktop.DBus.Error.{name}" for name in ("NoMemory", "LimitsExceeded"))
+DISK_FULL = "org.freedesktop.systemd1.DiskFull"
+"""systemd refuses a reload unless 16 MB are free in /run."""
 ALREADY_SUBSCRIBED = "org.freedesktop.systemd1.AlreadySubscribed"
 
 OBJECT_PATH = re.compile(r"/|(/[A-Za-z0-9_]{1,255}){1,20}")
@@ -57,6 +61,8 @@ class BusFailure(Struct, frozen=True):
     """The dialogue's timeout has passed."""
     absent: bool = False
     """This node has no system bus, and therefore no systemd."""
+    is_unanswered: bool = False
+    """systemd could not be reached, or has not answered. That shows nothing about the unit."""
 
 
 class Ask(Struct, frozen=True):

@@ -7,6 +7,9 @@
              active one gets a drop-in if it has none
 
 The result of a job proves little: "done" is also the result of a start that was skipped, and of a stop that gave up.
+
+Other tools give a unit jobs too. `systemctl restart A B` leaves B inactive, with a queued start, until A has started.
+So a unit that does not run and has a job is in transition: a monitor has no result yet, and a stop replaces that job.
 """
 
 from __future__ import annotations
@@ -16,9 +19,10 @@ from typing import Any
 
 from msgspec import Struct
 
-from ha.lrm.core.unit_jobs import run_job
+from ha.lrm.core.unit_jobs import cancel_job, queued_job, run_job
 from ha.lrm.core.unit_processes import await_exec, describe, remaining_processes
 from ha.lrm.core.unit_steps import (
+    DISK_FULL,
     INVALID_ARGUMENTS,
     NO_SUCH_UNIT,
     SERVICE,
@@ -48,6 +52,8 @@ class UnitOutcome(Struct, frozen=True):
 
     rc: int
     reason: str = ""
+    is_in_transition: bool = False
+    """The unit has a job, so this failure counts only if it lasts (`ha.lrm.model.own_errors`)."""
 
 
 Dialogue = Generator[Step, Any, UnitOutcome]
@@ -89,7 +95,10 @@ def _activate(method: str, verb: str, unit: str, path: str) -> Dialogue:
     if result != "done":
         return UnitOutcome(codes.ERR_GENERIC, f"systemd's job to {verb} {unit} ended with the result {result}")
     yield from await_exec(unit, path)
-    state = yield from _settled_state(unit, path)
+    state, job = yield from _settled_state(unit, path)
+    while job:
+        yield Pause(STATE_POLL_MS, f"systemd's job to {job} {unit}")
+        state, job = yield from _settled_state(unit, path)
     if state in RUNNING_STATES:
         return UnitOutcome(codes.SUCCESS)
     cause = ": one of its conditions is not met, or it exited and lacks RemainAfterExit=yes"
@@ -101,35 +110,57 @@ def _activate(method: str, verb: str, unit: str, path: str) -> Dialogue:
 def _stop(unit: str) -> Dialogue:
     """Stop the unit. After a failure the drop-in stays, because the service may still run."""
     path = yield from _load(unit)
-    if path:
-        try:
-            result = yield from run_job("StopUnit", unit, path, wanted=STOPPED_STATES)
-        except Refused as refusal:
-            if refusal.name != NO_SUCH_UNIT:  # the reply for an inactive unit whose file is missing or invalid
-                raise
-            result = "done"
-        if result != "done":
+    while path:
+        result = yield from _run_stop_job(unit, path)
+        if result not in ("done", "canceled"):
             return UnitOutcome(codes.ERR_GENERIC, f"systemd's job to stop {unit} ended with the result {result}")
-        while True:
-            state = yield from _settled_state(unit, path)
-            if state not in STOPPED_STATES:
-                return UnitOutcome(codes.ERR_GENERIC, f"{unit} is in state {state} again after its stop")
-            remaining = yield from remaining_processes(unit, path)
-            if not remaining:
-                break
-            yield Pause(PROCESS_POLL_MS, f"{describe(remaining)} of {unit} to exit, which systemd left running")
+        if result == "done" and (outcome := (yield from _confirm_stop(unit, path))):
+            if outcome.rc != codes.SUCCESS:
+                return outcome
+            break
+        yield Pause(STATE_POLL_MS, f"{unit} to stop, while another tool gives it jobs")
     yield RemoveDropIn(unit)
     return UnitOutcome(codes.SUCCESS)
+
+
+def _run_stop_job(unit: str, path: str) -> Generator[Step, Any, str]:
+    """Replace the unit's job with a stop, and return its result. That is "canceled" if another job has replaced it."""
+    try:
+        return (yield from run_job("StopUnit", unit, path, wanted=STOPPED_STATES))
+    except Refused as refusal:
+        if refusal.name != NO_SUCH_UNIT:  # the reply for an inactive unit whose file is missing or invalid
+            raise
+    yield from cancel_job(path)
+    return "done"
+
+
+def _confirm_stop(unit: str, path: str) -> Generator[Step, Any, UnitOutcome | None]:
+    """Wait until the unit's processes are gone. Return None if it has another job, which a new stop must replace."""
+    while True:
+        state, job = yield from _settled_state(unit, path)
+        if job not in ("", "stop"):
+            return None
+        if job:
+            yield Pause(STATE_POLL_MS, f"{unit} to leave the state {state}")
+        elif state not in STOPPED_STATES:
+            return UnitOutcome(codes.ERR_GENERIC, f"{unit} is in state {state} again after its stop")
+        elif remaining := (yield from remaining_processes(unit, path)):
+            yield Pause(PROCESS_POLL_MS, f"{describe(remaining)} of {unit} to exit, which systemd left running")
+        else:
+            return UnitOutcome(codes.SUCCESS)
 
 
 def _monitor(unit: str) -> Dialogue:
     path = (yield from _find("GetUnit", unit)) or (yield from _load(unit))
     if not path:
         return _not_installed(unit)
-    state = yield from _settled_state(unit, path)
-    remaining = (yield from remaining_processes(unit, path)) if state in STOPPED_STATES else []
+    state, job = yield from _settled_state(unit, path)
+    remaining = (yield from remaining_processes(unit, path)) if state in STOPPED_STATES and not job else []
     if remaining:  # they may belong to a start by someone else since the state was read
-        state = yield from _settled_state(unit, path)
+        state, job = yield from _settled_state(unit, path)
+    if job:
+        reason = f"{unit} is in state {state[:40]}, and systemd has a job to {job[:40]} it"
+        return UnitOutcome(codes.ERR_GENERIC, reason, is_in_transition=True)
     if state in RUNNING_STATES:
         yield EnsureDropIn(unit)
         return UnitOutcome(codes.SUCCESS)
@@ -151,9 +182,15 @@ def _not_installed(unit: str) -> UnitOutcome:
     return UnitOutcome(codes.ERR_INSTALLED, f"systemd unit {unit} not found")
 
 
-def reload() -> Generator[Step, Any, None]:
-    """Run the daemon-reload that other dialogues wait for."""
-    yield Ask("Reload")
+def reload() -> Generator[Step, Any, str | None]:
+    """Run the daemon-reload that other dialogues wait for. If /run is too full, return why: a start can do without."""
+    try:
+        yield Ask("Reload")
+    except Refused as refusal:
+        if refusal.name != DISK_FULL:
+            raise
+        return str(refusal)
+    return None
 
 
 def exists(unit: str) -> Generator[Step, Any, bool]:
@@ -191,14 +228,15 @@ def list_units() -> Generator[Step, Any, tuple[str, ...]]:
 
 
 def _load(unit: str) -> Generator[Step, Any, str]:
-    """Return the unit's object path, or "" if it has no unit file and nothing of it runs.
+    """Return the unit's object path, or "" if it has no unit file, no job, and nothing of it runs.
 
     systemd keeps a unit running when its file is removed.
     """
     path = yield from _find("LoadUnit", unit)
     if not path or (yield from get_property(path, UNIT, "LoadState", str)) != "not-found":
         return path
-    if (yield from get_property(path, UNIT, "ActiveState", str)) not in STOPPED_STATES:
+    state, job = yield from _state(path)
+    if job or state not in STOPPED_STATES:
         return path
     return path if (yield from remaining_processes(unit, path)) else ""
 
@@ -213,7 +251,26 @@ def _find(method: str, unit: str) -> Generator[Step, Any, str]:
         raise
 
 
-def _settled_state(unit: str, path: str) -> Generator[Step, Any, str]:
-    while (state := (yield from get_property(path, UNIT, "ActiveState", str))) in PASSING_STATES:
+def _settled_state(unit: str, path: str) -> Generator[Step, Any, tuple[str, str]]:
+    """Like `_state`, but wait while the unit changes its state without a job, as after the exit of its process."""
+    while True:
+        state, job = yield from _state(path)
+        if job or state not in PASSING_STATES:
+            return state, job
         yield Pause(STATE_POLL_MS, f"{unit} to leave the state {state}")
-    return str(state)
+
+
+def _state(path: str) -> Generator[Step, Any, tuple[str, str]]:
+    """Return the unit's state, and the type of the job that puts it in transition, or "".
+
+    A unit that runs counts as running whatever job it has. A stop changes nothing for a unit that is stopped.
+    """
+    state: str = yield from get_property(path, UNIT, "ActiveState", str)
+    while state not in RUNNING_STATES:
+        _, job = yield from queued_job(path)
+        if job and not (job == "stop" and state in STOPPED_STATES):
+            return state, job
+        former, state = state, (yield from get_property(path, UNIT, "ActiveState", str))
+        if state == former:  # otherwise a job has ended between the calls
+            break
+    return state, ""

@@ -59,7 +59,7 @@ from ha.rmd.io import gateway
 from ha.rmd.io.directories import cluster_owner
 from ha.root import Root
 from ha.runner import network_check, secrets
-from ha.runner.model import End, Job
+from ha.runner.model import SHORTAGES, End, Job
 from ha.runner.output import spooled_job
 from ha.runner.places import AgentPlaces, agent_environment, find, list_agents, list_providers
 from ha.runner.runners import Runners
@@ -131,7 +131,7 @@ class AgentAdapter:
                 self._choose_class(
                     request.resource,
                     lambda resource: self._run(operation, request, resource),
-                    lambda reason: self._fail(operation, codes.ERR_GENERIC, "error", reason),
+                    lambda reason: self._fail_to_launch(operation, reason),
                 )
             case RunAlertAgent():
                 self._run_alert(operation, request)
@@ -225,6 +225,8 @@ class AgentAdapter:
         try:
             parameters = secrets.substitute(self._root, resource.id, request.parameters)
         except secrets.SecretError as error:
+            if isinstance(error.__cause__, OSError) and error.__cause__.errno in SHORTAGES:
+                return self._fail_to_launch(operation, str(error))
             if request.operation != "stop":
                 return self._fail(operation, codes.ERR_ARGS, "no secrets", str(error))
             parameters = request.parameters  # a missing password must not make the stop fail
@@ -264,8 +266,10 @@ class AgentAdapter:
             )
         except CallError as error:
             self._fail(operation, codes.ERR_ARGS, "invalid", str(error))
-        except (OSError, SpoolError) as error:
+        except SpoolError as error:  # the job is too large, which no retry changes
             self._fail(operation, codes.ERR_GENERIC, "error", f"cannot write the job file: {error}")
+        except OSError as error:
+            self._fail_to_launch(operation, f"cannot write the job file: {error}")
         return None
 
     def _run_unit(self, operation: str, request: RunAgent) -> None:
@@ -278,7 +282,7 @@ class AgentAdapter:
             try:
                 self._spool.write_job(Job(id=request.job, argv=("",), timeout_ms=0, ticket=request.ticket))
             except (OSError, SpoolError) as error:
-                return self._fail(operation, codes.ERR_GENERIC, "error", f"cannot write the job file: {error}")
+                return self._fail_to_launch(operation, f"cannot write the job file: {error}")
         return self._units.run(
             request.job,
             request.resource.agent_type,
@@ -324,6 +328,14 @@ class AgentAdapter:
 
     def _fail(self, operation: str, rc: int, status: str, reason: str) -> None:
         result = AgentResult(rc=rc, status=status, exit_reason=reason, started_ms=self._loop.now())  # type: ignore[arg-type]
+        self._loop.finish(operation, result)
+
+    def _fail_to_launch(self, operation: str, reason: str) -> None:
+        """End an attempt that has not reached its agent by lrmd's own error."""
+        result = AgentResult(
+            rc=codes.ERR_GENERIC, status="error", exit_reason=reason, started_ms=self._loop.now(), is_inconclusive=True,
+            is_unlaunched=True,
+        )  # fmt: skip
         self._loop.finish(operation, result)
 
     def _finish(
@@ -423,6 +435,8 @@ class AgentAdapter:
         def on_end(end: End) -> None:
             self._runners.drop(job.id)
             result = agent_result("ocf", "meta-data", end)
+            if result.rc == 0 and end.dropped_bytes and not end.stdout.rstrip().endswith(b"</resource-agent>"):
+                result = replace(result, rc=codes.ERR_GENERIC, exit_reason=f"{path} meta-data: the output is truncated")
             xml = end.stdout.decode("utf-8", "replace") if result.rc == 0 else ""
             reason = result.exit_reason or f"{path} meta-data: exit code {result.rc}"
             on_read(MetadataRead(rc=result.rc, xml=xml, reason="" if result.rc == 0 else reason))

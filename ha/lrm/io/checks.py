@@ -15,7 +15,6 @@ from ha.lrm.model.execution import CheckResult, RunCheck
 from ha.root import Root
 from ha.runner.check_commands import CommandError, find_command, script_obstacle
 from ha.runner.model import End, Job
-from ha.runner.network_check import SHORTAGES
 from ha.runner.output import secrets_of
 from ha.runner.runners import Runners
 from ha.runner.spool import SpoolError
@@ -31,7 +30,7 @@ class CheckAdapter:
     def run(self, request: RunCheck, then: Callable[[CheckResult], None]) -> None:
         def on_end(end: End) -> None:
             self._runners.drop(job.id)
-            then(CheckResult(failure=_failure(request.check, job, end), is_own_error=_is_own_error(end)))
+            then(CheckResult(failure=_failure(request.check, job, end), is_own_error=end.is_own_error))
 
         try:
             job = self._job(request)
@@ -61,10 +60,6 @@ class CheckAdapter:
             id=request.job, argv=(str(command),), timeout_ms=check.timeout_ms,
             environment={**environment, "OCF_RESOURCE_INSTANCE": request.resource_id}, title=title, reuse_runner=True,
         )  # fmt: skip
-
-
-def _is_own_error(end: End) -> bool:
-    return end.fate == "lost" or (end.fate == "not started" and end.code in SHORTAGES)
 
 
 def _failure(check: Check, job: Job, end: End) -> str:

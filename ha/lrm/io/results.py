@@ -44,6 +44,8 @@ def agent_result(agent_class: str, operation: str, end: End, secrets: Collection
         started_ms=end.started_ms,
         exec_ms=end.exec_ms,
         revoked=end.fate == "revoked",
+        is_inconclusive=end.is_own_error,
+        is_unlaunched=end.is_own_error and end.fate == "not started",
     )
 
 

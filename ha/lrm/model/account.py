@@ -38,6 +38,7 @@ def _recurring_line(queue: ResourceQueue, known: Recurring, now: Instant) -> Rec
         took_ms=known.took_ms,
         timeouts=known.timeouts,
         tolerated_timeouts=limit_of(request),
+        obstacle=next((each.obstacle for each in queue.tasks() if each.recurring is known), ""),
     )
 
 
@@ -50,4 +51,5 @@ def _operation_line(queue: ResourceQueue, task: Task, now: Instant) -> Operation
         age_ms=now - (task.begun_ms if is_running else task.queued_ms),
         is_running=is_running,
         node=request.node,
+        obstacle=task.obstacle,
     )

@@ -71,6 +71,10 @@ class AgentResult(msgspec.Struct, frozen=True, kw_only=True):
     """A value that changes when the agent's file does, or 0 if it is not known."""
     is_check_failure: bool = False
     """The agent has succeeded, and the resource's check has turned that into this failure."""
+    is_inconclusive: bool = False
+    """This failure shows nothing about the resource (`ha.lrm.model.own_errors`). The agent may have run in part."""
+    is_unlaunched: bool = False
+    """The agent has not run at all, by lrmd's own error."""
 
 
 class RunAlertAgent(msgspec.Struct, frozen=True, kw_only=True):

@@ -81,8 +81,6 @@ class Recurring(Struct, eq=False):
     """The latest runs that have timed out in a row, while that is tolerated."""
     process_ended_at: Instant | None = None
     """When the resource's watched process exited, until a run that began later has ended."""
-    unchecked_since: Instant | None = None
-    """Since when every attempt of the resource's check has failed by lrmd's own error."""
 
     @property
     def key(self) -> RecurringKey:
@@ -107,7 +105,11 @@ class Task(Struct, eq=False):
     interrupted: bool = False
     """The agent is being killed to make way for another operation."""
     delayed: bool = False
-    """Its start-delay has not passed. It keeps its place in the queue, and takes no slot."""
+    """Its start-delay, or the pause before its next attempt, has not passed. It keeps its place, and takes no slot."""
+    retried_since: Instant | None = None
+    """The end of its first attempt, if that has shown nothing about the resource (`ha.lrm.model.own_errors`)."""
+    obstacle: str = ""
+    """Why the latest such attempt has failed."""
     killed: bool = False
     """Its runner was killed for not finishing after the timeout."""
     attempt: int = STOP
@@ -178,7 +180,7 @@ class ResourceQueue(Struct, eq=False):
         return task
 
     def put_back(self) -> None:
-        """Return the running task to the head of the queue, because its agent turned out never to have started."""
+        """Return the running task to the head of the queue, to be started again."""
         task = self.end()
         task.job = ""
         self.waiting.appendleft(task)

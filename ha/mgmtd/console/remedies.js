@@ -95,6 +95,7 @@ const TABLE = [
   [["resource-not-running", "instances-missing", "not-promoted", "multiple-active", "action-blocked"], [explain]],
   [["check-failing", "monitor-slow", "monitor-timed-out"], [log, edit]],
   [["restart-loop", "stop-slow", "monitor-missing", "monitor-overdue", "resource-degraded", "replica-outdated"], [explain, log]],
+  [["operation-retried"], [log]],
   [["resource-unmanaged", "shutdown-blocked", "check", "parameter", "missing-parameter", "parameter-value"], [edit]],
   [["unit-unusable", "program-missing", "file-missing", "validation-failed", "preflight-failed", "files-differ"], [drill]],
   [["agent", "enabled-at-boot"], [drill]],

@@ -85,6 +85,8 @@ class Spool(Struct):
 
     records: dict[str, bytes] = {}
     jobs: dict[str, Job] = {}
+    launch_error: str = ""
+    """While this is set, no agent can be launched, as if the node were short of processes or memory."""
 
 
 def spool(host: Host) -> Spool:
@@ -153,6 +155,12 @@ def _run(process: Process, operation: str, request: RunAgent) -> None:
     host = process.host
     found = spool(host)
     assert request.job not in found.jobs, f"{process!r} orders the job {request.job} twice"
+    if found.launch_error:
+        unlaunched = AgentResult(
+            rc=FAILED, status="error", exit_reason=found.launch_error, is_inconclusive=True, is_unlaunched=True
+        )
+        process.finish(operation, unlaunched)
+        return
     job = Job(request, waiting=lambda result: process.finish(operation, result))
     found.jobs[request.job] = job
     boot = host.boot

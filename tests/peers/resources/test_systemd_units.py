@@ -43,6 +43,12 @@ def node(short_path: Path, daemon: object) -> Iterator[LrmNode]:
         yield node
 
 
+def without_retries(node: LrmNode) -> None:
+    (node.root.config_dir / "rmd.cf").write_text("stall_timeout_ms 0\n")
+    node.kill()
+    node.start()
+
+
 def drop_in(node: LrmNode, unit: str = "web.service") -> Path:
     return node.root.path("/run/systemd/system") / f"{unit}.d" / "zz-heartbeat.conf"
 
@@ -129,13 +135,15 @@ def test_an_unresponsive_systemd_times_out_without_blocking_other_operations(
     assert node.run("start", "web", "systemd", user_data="again").rc == 0
 
 
-def test_a_unit_is_stopped_though_systemd_cannot_reload(node: LrmNode, manager: Manager) -> None:
+def test_a_unit_is_stopped_and_started_though_run_is_too_full_for_a_reload(node: LrmNode, manager: Manager) -> None:
     assert node.run("start", "web", "systemd").rc == 0
     manager.instead["Reload"] = lambda message: new_error(message, "org.freedesktop.systemd1.DiskFull")
     assert node.run("stop", "web", "systemd").rc == 0
     assert manager.units["web.service"].state == "inactive"
+    assert node.run("start", "web", "systemd").rc == 0
+    manager.instead["Reload"] = lambda message: new_error(message, "org.freedesktop.DBus.Error.AccessDenied")
     result = node.run("start", "web", "systemd")
-    assert (result.rc, "DiskFull" in result.exit_reason) == (1, True)
+    assert (result.rc, "AccessDenied" in result.exit_reason) == (1, True)
 
 
 class TimelessLoop:
@@ -184,16 +192,30 @@ def test_the_bus_dies_during_an_operation(
     assert (result.rc, result.status, "cannot connect" in result.exit_reason) == (1, "timeout", True)
 
 
-def test_a_bus_on_which_systemd_was_never_seen_fails_at_once(node: LrmNode) -> None:
+def test_a_bus_on_which_systemd_was_never_seen_fails_after_the_stall_timeout(node: LrmNode) -> None:
+    without_retries(node)
     result = node.run("monitor", "web", "systemd")
     assert (result.rc, result.status, "ServiceUnknown" in result.exit_reason) == (1, "error", True)
 
 
 def test_a_systemd_that_has_left_the_bus_is_awaited_until_the_timeout(node: LrmNode, manager: Manager) -> None:
+    without_retries(node)
     assert node.run("monitor", "web", "systemd").rc == 7
     manager.stop()
     result = node.run("stop", "web", "systemd", timeout_ms=600)
     assert (result.status, "ServiceUnknown" in result.exit_reason) == ("timeout", True)
+
+
+@pytest.mark.parametrize(("operation", "method", "rc"), [("monitor", "GetUnit", 7), ("stop", "StopUnit", 0)])
+def test_a_systemd_that_does_not_answer_is_asked_again(
+    node: LrmNode, manager: Manager, operation: str, method: str, rc: int
+) -> None:
+    manager.silent = {method}
+    with ThreadPoolExecutor() as pool:
+        result = pool.submit(node.run, operation, "web", "systemd", timeout_ms=1_000)
+        wait_for(lambda: manager.count(method) > 1, "the first attempt has timed out")
+        manager.silent = set()
+        assert (result.result().rc, result.result().status) == (rc, "done")
 
 
 @pytest.mark.parametrize("restarts_bus", [False, True], ids=["reexec", "bus"])

@@ -152,7 +152,10 @@ def test_a_hanging_check_holds_up_no_other_and_its_killed_runner_is_no_failure(n
         with silent.accept()[0]:
             assert failure(node, "http", f"http://{server.place}/200") == ""
             os.kill(runner(), signal.SIGKILL)
-            result = node.crmd.receive(OperationResult)
+            with silent.accept()[0] as repeated:
+                repeated.recv(4_096)
+                repeated.sendall(b"HTTP/1.0 200 OK\r\nContent-Length: 0\r\n\r\n")
+                result = node.crmd.receive(OperationResult)
         assert (result.rc, result.exit_reason) == (0, "")
 
         node.crmd.send(node.order("start", id="next", timeout_ms=3_600_000, meta=meta))

@@ -266,6 +266,12 @@ def test_a_tolerated_timeout_is_a_warning_until_the_next_result():
     assert after(0).problems == ()
 
 
+def test_a_monitor_that_is_tried_again_is_a_warning_and_not_overdue():
+    retried = replace(MONITOR, late_ms=100_000, obstacle="cannot execute the agent: Cannot allocate memory")
+    problem = only_warning(status(None, member("n2", recurring=(retried,))))
+    assert problem.id == "operation-retried:a,n2" and "Cannot allocate memory" in problem.text
+
+
 def test_a_failing_check_is_a_warning_without_secrets():
     failing = FailingCheck(resource_id="a:1", check="check probe", failures=1, limit=3, reason="password=s3cret")
     found = on_all(seeing("n2", failing_checks=(failing,)))

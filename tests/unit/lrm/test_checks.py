@@ -84,12 +84,12 @@ def test_a_monitor_fails_after_three_failures_in_a_row(rc, failed):
     assert [each.rc for each in world.results()] == [rc, failed, rc]
 
 
-def test_errors_of_lrmd_count_only_when_they_last_for_the_timeout_of_the_monitor():
-    world = Checked(PASSES).run(order("web", "monitor", interval_ms=10_000, timeout_ms=35_000, meta=META))
-    world.monitors(*[OWN_ERROR] * 4, PASSES, *[OWN_ERROR] * 6)
+def test_errors_of_lrmd_count_only_when_they_last_for_the_stall_timeout():
+    world = Checked(PASSES).run(MONITOR)
+    world.monitors(*[OWN_ERROR] * 11, PASSES, *[OWN_ERROR] * 11)
     assert told(world) == ["web monitor 0 done"]
-    world.monitors(OWN_ERROR)
-    assert world.results()[1].exit_reason.endswith(f"failed 3 times in a row: {OWN_ERROR}")
+    world.monitors(OWN_ERROR, OWN_ERROR)
+    assert world.results()[1].exit_reason == f"cannot run check http://127.0.0.1/ready: {OWN_ERROR}"
 
 
 def test_an_error_of_lrmd_clears_no_failure_of_the_service():
@@ -129,8 +129,8 @@ def test_a_new_monitor_counts_from_zero():
 
 @pytest.mark.parametrize("service", [HANGS, STUCK])
 def test_a_slow_check_is_never_a_timeout_of_the_monitor(service):
-    world = Checked(service).run(order("web", "monitor", interval_ms=10_000, timeout_ms=500, meta=META), 60_000)
-    assert told(world) == ["web monitor 0 done", "web monitor 1 done"]
+    world = Checked(service).run(order("web", "monitor", interval_ms=10_000, timeout_ms=500, meta=META), 140_000)
+    assert told(world) == ["web monitor 0 done"] * (service == HANGS) + ["web monitor 1 done"]
 
 
 @pytest.mark.parametrize(("request_", "rc"), [

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import pytest
 
-from ha.lrm.core.unit_steps import UNKNOWN_METHOD, Ask, AwaitJob, Refused
+from ha.lrm.core.unit_steps import NO_SUCH_UNIT, UNKNOWN_METHOD, Ask, AwaitJob, Refused
 from ha.lrm.core.unit_traffic import GATHER_MS, QUIET_MS, STOPS_FIRST_MS, Reloads
 from ha.lrm.core.units import action
 
@@ -13,6 +13,7 @@ MAIN, CHILD = ("/web", 10, "web"), ("/web", 11, "worker")
 DEFAULTS = {
     "LoadState": "loaded",
     "ActiveState": "inactive",
+    "Job": (0, "/"),
     "Type": "notify",
     "KillMode": "control-group",
     "RemainAfterExit": False,
@@ -22,25 +23,33 @@ DEFAULTS = {
 
 
 def run(operation, processes=(), unit="web.service", **properties):
-    """Return the code (None if the action keeps waiting) and the steps, with a systemd whose replies never change."""
+    """Return the code (None if the action keeps waiting) and the steps. The code of a unit in transition is "job".
+
+    `properties` also has the replies to methods, and the result of AwaitJob. A list gives one value after another.
+    """
+
+    def value(name, default=None):
+        given = (DEFAULTS | properties).get(name, default)
+        return given if not isinstance(given, list) else given.pop(0) if len(given) > 1 else given[0]
+
     dialogue, steps, reply = action(operation, unit), [], None
     for _ in range(500):
         try:
             step = dialogue.throw(reply) if isinstance(reply, Refused) else dialogue.send(reply)
         except StopIteration as end:
-            return end.value.rc, steps
+            return "job" if end.value.is_in_transition else end.value.rc, steps
         steps.append(step.method if isinstance(step, Ask) else type(step).__name__)
         match step:
             case Ask("Get", arguments=(_, name)):
-                reply = (("v", (DEFAULTS | properties)[name]),)
+                reply = found if isinstance(found := value(name), Refused) else (("v", found),)
             case Ask("GetUnitProcesses"):
                 reply = processes if isinstance(processes, Refused) else (list(processes),)
             case Ask("ListUnitsByPatterns"):
                 reply = ([],)
             case Ask():
-                reply = ("/object/1",)
+                reply = value(step.method, ("/object/1",))
             case _:
-                reply = "done" if isinstance(step, AwaitJob) else None
+                reply = value("AwaitJob", "done") if isinstance(step, AwaitJob) else None
     return None, steps
 
 
@@ -104,6 +113,57 @@ def test_stop_and_monitor_agree_on_remaining_processes(processes, properties, is
 def test_a_start_waits_a_limited_time_for_the_exec(command, pauses):
     rc, steps = run("start", [("/web", 10, command)], ActiveState="active", Type="simple")
     assert (rc, steps.count("Pause")) == (0, pauses)
+
+
+JOB, NO_JOB = (5, "/job/5"), (0, "/")
+
+
+@pytest.mark.parametrize(
+    ("state", "job", "monitor"),
+    [
+        ("inactive", "start", "job"),
+        ("failed", "restart", "job"),
+        ("activating", "start", "job"),
+        ("deactivating", "restart", "job"),
+        ("deactivating", "stop", "job"),
+        ("inactive", "stop", 7),
+        ("active", "restart", 0),
+        ("reloading", "reload", 0),
+    ],
+)
+def test_a_unit_with_a_job_is_in_transition_unless_it_runs(state, job, monitor):
+    rc, steps = run("monitor", ActiveState=state, Job=JOB, JobType=job)
+    assert (rc, "Pause" in steps) == (monitor, False)
+
+
+def test_a_start_job_that_ends_between_two_calls_is_not_missed():
+    assert run("monitor", ActiveState=["inactive", "active"])[0] == 0
+    gone = Refused("org.freedesktop.DBus.Error.UnknownObject", "")
+    assert run("monitor", ActiveState=["inactive", "active"], Job=[JOB, NO_JOB], JobType=gone)[0] == 0
+
+
+def test_a_start_waits_for_a_restart_that_follows_it():
+    assert run("start", ActiveState=["inactive", "activating", "active"], Job=JOB, JobType="start")[0] == 0
+
+
+def test_a_stop_is_confirmed_only_without_a_queued_start():
+    assert run("stop", Job=JOB, JobType="start")[0] is None
+    rc, steps = run("stop", Job=[JOB, NO_JOB], JobType="start")
+    assert (rc, steps.count("StopUnit")) == (0, 2)
+    assert run("stop", Job=JOB, JobType="stop")[0] == 0
+
+
+def test_a_stop_that_another_job_has_replaced_is_repeated():
+    rc, steps = run("stop", AwaitJob=["canceled", "done"])
+    assert (rc, steps.count("StopUnit")) == (0, 2)
+    assert run("stop", AwaitJob="failed")[0] == 1
+
+
+def test_a_queued_start_counts_even_without_a_unit_file():
+    missing = {"LoadState": "not-found", "JobType": "start", "StopUnit": Refused(NO_SUCH_UNIT, "")}
+    assert run("monitor", Job=JOB, **missing)[0] == "job"
+    rc, steps = run("stop", Job=[JOB, JOB, NO_JOB], **missing)
+    assert (rc, "CancelJob" in steps) == (0, True)
 
 
 def test_one_reload_serves_the_starts_that_waited_before_it():

@@ -14,6 +14,7 @@ timeout. Only if systemd has never been seen on the bus does its absence fail a 
 from __future__ import annotations
 
 import contextlib
+import errno
 import itertools
 import selectors
 import socket
@@ -34,6 +35,7 @@ from ha.lrm.core.unit_steps import (
     MANAGER_PATH,
     NO_REPLY,
     NOT_ON_THE_BUS,
+    OVERLOADED,
     Ask,
     AwaitJob,
     AwaitReload,
@@ -64,6 +66,8 @@ RELOAD_TIMEOUT_MS = 600_000
 LAST_RELOAD_WAIT_S = 0.5
 REPEAT_MS = 250
 """The delay before a lost call is sent again."""
+SILENCE_MS = 1_000
+"""A timeout is put down to systemd if a call has then been unanswered for this long, or for half of the timeout."""
 
 
 Answer = Any
@@ -96,6 +100,8 @@ class RunningDialogue(Struct, eq=False):
     awaited_job: str = ""
     call: Ask | None = None
     """The current step, while it is a call that is queued or awaits its reply."""
+    asked_at: int | None = None
+    """When the current step was first sent, if it is a call."""
     ended: bool = False
 
 
@@ -150,7 +156,9 @@ class SystemBus:
             self._reloads.on_stop_begun(running)
 
         def abort() -> None:
-            self._end(running, BusFailure(f"timed out while {running.doing}", late=True))
+            silent_ms = 0 if running.asked_at is None else self._watcher.now() - running.asked_at
+            is_unanswered = silent_ms > min(SILENCE_MS, timeout_ms // 2)
+            self._end(running, BusFailure(f"timed out while {running.doing}", late=True, is_unanswered=is_unanswered))
 
         self._watcher.call_at(self._watcher.now() + timeout_ms, abort)
         self._advance(running, None)
@@ -179,7 +187,7 @@ class SystemBus:
     def _advance(self, running: RunningDialogue, answer: object) -> None:
         """Give the dialogue the result of its current step, and execute its next step."""
         running.turn += 1
-        running.awaited_job, running.call = "", None
+        running.awaited_job, running.call, running.asked_at = "", None, None
         try:
             if isinstance(answer, Refused):
                 step = running.dialogue.throw(answer)
@@ -188,19 +196,23 @@ class SystemBus:
         except StopIteration as end:
             return self._end(running, end.value)
         except (Refused, InvalidReply, OSError) as error:
-            return self._end(running, BusFailure(f"{error}, while {running.doing}"))
+            is_unanswered = isinstance(error, Refused) and error.name in (*NOT_ON_THE_BUS, *OVERLOADED)
+            return self._end(running, BusFailure(f"{error}, while {running.doing}", is_unanswered=is_unanswered))
         return self._do(running, step)
 
     def _do(self, running: RunningDialogue, step: Step) -> None:
         match step:
             case Ask():
                 running.doing = f"calling systemd's {step.method}"
+                running.asked_at = self._watcher.now()
                 self._ask(running, step)
             case WriteDropIn(unit):
                 try:
                     write_drop_in(self._drop_ins, unit)
                 except OSError as error:
-                    return self._end(running, BusFailure(f"cannot write the drop-in of {unit}: {error}"))
+                    if error.errno != errno.ENOSPC:
+                        return self._end(running, BusFailure(f"cannot write the drop-in of {unit}: {error}"))
+                    self._note("warning", f"starting {unit} without its drop-in, so systemd may restart it: {error}")
                 self._advance(running, None)
             case EnsureDropIn(unit):
                 self._ensure_drop_in(unit)
@@ -275,7 +287,10 @@ class SystemBus:
         self._reload_timer = None
         served = self._reloads.begin()
 
-        def reloaded(failure: BusFailure | None) -> None:
+        def reloaded(failure: BusFailure | str | None) -> None:
+            if isinstance(failure, str):
+                self._note("warning", f"systemd applies changed drop-ins only at its next reload: {failure}")
+                failure = None
             if failure is not None and not served:
                 self._note("warning", f"systemd may still apply outdated drop-ins: {failure.reason}")
             for running in served:
@@ -290,7 +305,7 @@ class SystemBus:
 
     def _reload_before_closing(self) -> None:
         """Send a reload and stay connected briefly, because systemd asks the bus for the caller's identity first."""
-        outcomes: list[BusFailure | None] = []
+        outcomes: list[BusFailure | str | None] = []
         deadline = time.monotonic() + LAST_RELOAD_WAIT_S
         self.run(reload(), RELOAD_TIMEOUT_MS, outcomes.append)
         while not outcomes and (link := self._link) is not None:
@@ -361,15 +376,13 @@ class SystemBus:
     def _connect(self, running: RunningDialogue) -> None:
         if self._address is None:
             return self._end(running, BusFailure("this node has no system bus", absent=True))
-        stream = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_CLOEXEC | socket.SOCK_NONBLOCK)
         try:
-            stream.connect(self._address)
+            stream = _open(self._address)
         except OSError as error:
-            stream.close()
             reason = f"cannot connect to the system bus at {self._address}: {error}"
             if self._has_seen_systemd:
                 return self._repeat_call(running, reason)
-            return self._end(running, BusFailure(reason))
+            return self._end(running, BusFailure(reason, is_unanswered=True))
         self._link = link = Link(stream, Authenticator())
         self._watcher.watch(stream.fileno(), lambda: self._readable(link))
         return self._send(link, link.authenticator.data_to_send() or b"")  # type: ignore[union-attr]
@@ -490,7 +503,7 @@ class SystemBus:
         if self._link is link:
             self._drop(link)
             for running in list(self._dialogues):
-                self._end(running, BusFailure(f"{reason}, while {running.doing}"))
+                self._end(running, BusFailure(f"{reason}, while {running.doing}", is_unanswered=True))
 
     def _drop(self, link: Link) -> None:
         self._link = None
@@ -500,6 +513,16 @@ class SystemBus:
         with contextlib.suppress(OSError):
             link.socket.shutdown(socket.SHUT_RDWR)
         link.socket.close()
+
+
+def _open(address: str) -> socket.socket:
+    stream = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_CLOEXEC | socket.SOCK_NONBLOCK)
+    try:
+        stream.connect(address)
+    except OSError:
+        stream.close()
+        raise
+    return stream
 
 
 def _refusal(message: Message) -> Refused:
