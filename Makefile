@@ -159,6 +159,8 @@ fuzz: setup ## malformed input for every parser, invalid requests for every core
 	$(BIN)/python -m tests.fuzz --examples $(EXAMPLES)
 	$(BIN)/python -m tests.fuzz.programs
 
-chaos: setup ## kill, freeze and partition nodes: lab hosts with fencing (as root), else a playground: make chaos MINUTES=30
-	@if [ "$$(id -u)" = 0 ]; then $(BIN)/python -m tests.real.programs.lab_chaos --minutes $(MINUTES) --layer both; \
+chaos: setup ## random faults and mistakes: lab hosts with fencing (as root), else a playground: make chaos MINUTES=30
+	@if [ "$$(id -u)" = 0 ]; then half=$$($(BIN)/python -c 'print($(MINUTES) / 2)') && \
+	$(BIN)/python -m tests.real.programs.lab_chaos --minutes $$half --layer both && \
+	$(BIN)/python -m tests.real.programs.used_host_chaos --minutes $$half --layer both; \
 	else $(BIN)/python -m tests.real.programs.chaos --minutes $(MINUTES); fi
