@@ -188,6 +188,8 @@ class DeviceOperationDone(Message, frozen=True, kw_only=True):
     timed_out: bool = False
     exit_reason: str = ""
     exec_ms: int = 0
+    is_own_error: bool = False
+    """The agent could not be run, which shows nothing about the device."""
 
 
 ROLL_CALL = ""
