@@ -64,13 +64,34 @@ class Admission:
         """Return True for a program's write while ccm's view has quorum, but is not the view of this ballot.
 
         That lasts from a change of membership until the DC is elected, and the write would be refused for lack of
-        quorum. A write of a ticket does not wait, because it may be a revocation.
+        quorum. The withdrawal of a ticket does not wait, because it must not depend on an election.
         """
         view, write = self._context.membership, forward.write
         if view is None or not view.quorate or view.id == self._followers.ballot.view:
             return False
-        is_of_program = not forward.module and write.view is None
-        return is_of_program and not may_concern_tickets(write) and not self._can_hold(requester, forward)
+        if forward.module or write.view is not None:
+            return False
+        if self._can_hold(requester, forward) and not survivor_writes.addresses_status(write):
+            return False
+        return not may_concern_tickets(write) or self._postpone_ticket_write(requester, forward)
+
+    def _postpone_ticket_write(self, requester: Requester, forward: Forward) -> bool:
+        """Try a new write of tickets out, and return True if it waits for quorum. The document stays unchanged."""
+        if requester.request_id in self._replica.requests or self._replies.earlier_answer(requester.request_id):
+            return False
+        document, write = self._replica.document, forward.write
+        tickets = TicketWrite(document.root, write, self._unix_ms, is_read_only=True)
+        try:
+            transaction = apply_write(document, write, self._schema, _user_of(forward), is_live=True, tickets=tickets)
+        except Refusal:
+            return False  # `admit` answers with that refusal
+        withdraws, concerned = tickets.only_withdraws(transaction), tickets.concerned(transaction)
+        transaction.rollback()
+        return not withdraws and self._replies.postpone(requester, concerned)
+
+    @property
+    def _unix_ms(self) -> int:
+        return self._context.now + self._context.wall_offset_ms
 
     def admit(self, requester: Requester, forward: Forward) -> AppliedWrite | None:
         """Apply a write to the document, and return the change.
@@ -137,7 +158,7 @@ class Admission:
                 Rc.QUORUM,
                 f"the write belongs to membership view {write.view.instance}, but the current view is {view.instance}",
             )
-        unix_ms, is_read_only = self._context.now + self._context.wall_offset_ms, self._is_read_only()
+        unix_ms, is_read_only = self._unix_ms, self._is_read_only()
         tickets = None if forward.module else TicketWrite(document.root, write, unix_ms, is_read_only=is_read_only)
         transaction = apply_write(document, write, self._schema, _user_of(forward), is_live=True, tickets=tickets)
         if write.dry_run:
@@ -159,6 +180,8 @@ class Admission:
             return None
         if changes_configuration:
             stamp(transaction, write, forward.program, unix_ms)
+        if is_read_only and tickets is not None:
+            self._replies.refuse_postponed(tickets.concerned(transaction))
         durable = write.durable or (tickets is not None and tickets.sets_a_switch)
         return AppliedWrite(transaction, changes_configuration, durable)
 

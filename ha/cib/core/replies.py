@@ -8,7 +8,7 @@ from collections.abc import Callable
 from msgspec import Struct
 
 from ha.cib.core.context import Context
-from ha.cib.language.refusal import Refusal
+from ha.cib.language.refusal import Rc, Refusal
 from ha.cib.model.replica import Replica
 from ha.cib.model.store import MAX_REQUESTS
 from ha.cib.msg import Forwarded, Written
@@ -32,11 +32,27 @@ class Replies:
         """The requesters to answer when an entry is committed, by the entry's sequence number."""
         self._answers: dict[str, Written] = {}
         """The answers to this ballot's writes that made no entry. A late retry must not be applied to a newer CIB."""
+        self._postponed: dict[Requester, set[str]] = {}
+        """The writes of tickets that wait for the next ballot, each with its tickets."""
 
     def reset(self) -> None:
         """Forget all waiting requesters and remembered answers. The requesters retry with the next CIB primary."""
         self._waiting.clear()
         self._answers.clear()
+        self._postponed.clear()
+
+    def postpone(self, requester: Requester, tickets: set[str]) -> bool:
+        """Remember that a write of these tickets waits for the next ballot. Return False if too many do."""
+        if requester not in self._postponed and len(self._postponed) >= MAX_REQUESTS:
+            return False
+        self._postponed[requester] = tickets
+        return True
+
+    def refuse_postponed(self, withdrawn: set[str]) -> None:
+        """Refuse the postponed writes of these tickets, which would otherwise undo their later withdrawal."""
+        for requester in [each for each, tickets in self._postponed.items() if tickets & withdrawn]:
+            del self._postponed[requester]
+            self.refuse(requester, Refusal(Rc.QUORUM, "the ticket was withdrawn while this change waited for the DC"))
 
     def answer_at_commit(self, seq: int, requester: Requester) -> None:
         """Register a requester that is to be answered when entry `seq` is committed."""

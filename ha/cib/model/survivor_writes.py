@@ -4,7 +4,7 @@
 * A change of transient attributes is accepted at once. Nobody expects it to outlast the node.
 * A change of the configuration may wait for the fencing of the peer.
 * Any other change of the status is treated as in every partition without quorum. In particular, a ticket's grant never
-  waits, because it could then overtake a later revocation.
+  waits for the fencing, because it could then overtake a later revocation.
 """
 
 from __future__ import annotations

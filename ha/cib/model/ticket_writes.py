@@ -85,6 +85,12 @@ class TicketWrite:
                 stamped[attribute] = before[attribute]
         return stamped
 
+    def concerned(self, transaction: Transaction) -> set[str]:
+        """Return the tickets that the applied write has named or changed."""
+        after = states_in(transaction.document.root)
+        changed = {name for name in after.keys() | self._before.keys() if after.get(name) != self._before.get(name)}
+        return changed | self._named().keys()
+
     def only_withdraws(self, transaction: Transaction) -> bool:
         """Return True if the write has withdrawn a ticket, and done nothing else."""
         root = transaction.document.root

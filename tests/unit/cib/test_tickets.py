@@ -130,6 +130,41 @@ def test_a_revocation_does_not_wait_for_the_dc_of_a_new_view():
     assert carry_out(world, "c", modify(state('granted="false"'))).outcome == "committed"
 
 
+def end_election(world):
+    for name in world.nodes:
+        world.introduce(name)
+    world.settle()
+
+
+@pytest.mark.parametrize("dc", ["a", "b"])
+@pytest.mark.parametrize("node", ["a", "c"])
+@pytest.mark.parametrize(
+    ("name", "key", "value"), [("U", "granted", "true"), ("T", "expires", "9"), ("S", "standby", "false")]
+)
+def test_any_other_write_of_tickets_waits_for_the_dc_of_a_new_view(name, key, value, node, dc):
+    world = site()
+    world.view(*NODES, writer=dc, has_dc=False)
+    request_id = world.write(node, modify(state(f'{key}="{value}"', name)))
+    world.settle()
+    assert world.nodes[node].written(request_id) is None and tickets_on(world, "a").get(name, {}).get(key) != value
+    end_election(world)
+    assert world.nodes[node].written(request_id).outcome == "committed"
+    assert tickets_on(world, "b")[name][key] == value
+
+
+@pytest.mark.parametrize("node", ["a", "c"])
+@pytest.mark.parametrize(("revoked", "outcome"), [("T", "refused"), ("S", "committed")])
+def test_a_grant_that_waits_for_the_dc_does_not_undo_a_later_revocation(revoked, outcome, node):
+    world = site()
+    world.view(*NODES, has_dc=False)
+    grant = world.write(node, modify(state('granted="true"')))
+    world.settle()
+    assert carry_out(world, "b", modify(state('granted="false"', revoked))).outcome == "committed"
+    end_election(world)
+    assert world.nodes[node].written(grant).outcome == outcome
+    assert tickets_on(world, "b")[revoked]["granted"] == "false"
+
+
 def test_a_revocation_waits_for_a_cib_primary():
     world = split(site())
     view, node = world.views["c"][0], world.nodes["c"]
