@@ -5,7 +5,7 @@ import pytest
 
 from ha.attrd.msg import UpdateAttribute, Updated
 from ha.cib.language.parse import parse_own
-from ha.cib.language.survivor import Survivor, has_quorum, read_survivor
+from ha.cib.language.survivor import has_quorum, read_survivor
 from ha.cib.msg import Write
 from ha.sim.agents import Misbehaviour
 from ha.sim.cluster import Cluster
@@ -103,7 +103,8 @@ def test_each_half_keeps_and_restarts_only_its_own_resources(layer, fencing):
     pair = Pair(fencing, *service("a", "n1"), *service("b", "n2"), ground=layer)
     pair.split(40)
     assert pair.calls == []
-    assert [read_survivor(pair.cib(node)) for node in ("n1", "n2")] == [Survivor(frozenset(each)) for each in "ab"]
+    records = [read_survivor(pair.cib(node)) for node in ("n1", "n2")]
+    assert [(each.started, each.promoted) for each in records] == [({"a"}, set()), ({"b"}, set())]
     assert pair.cib("n2").get("have-quorum") == "1"
     assert not has_quorum(pair.cib("n2"))
     pair.crash_resource("a", "n1")

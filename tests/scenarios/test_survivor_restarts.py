@@ -3,9 +3,10 @@
 
 import pytest
 
+from ha.sim.agents import Misbehaviour
 from ha.sim.worker_faults import reload
 from ha.stonith.msg import FencingStatus, GetFencingStatus
-from tests.scenarios.test_survivor import LAYERS, SWITCH, Pair, service
+from tests.scenarios.test_survivor import LAYERS, NO_FENCING, SWITCH, Pair, database, service
 
 pytestmark = pytest.mark.heavy  # `make test` has test_survivor.py
 
@@ -25,6 +26,28 @@ def test_a_reloaded_survivor_keeps_its_resources_and_takes_over_after_the_fencin
     pair.behave()
     pair.run(15)
     assert pair.calls == ["start db n1"]
+
+
+def fail_until_it_stops(pair, name):
+    pair.misbehave(Misbehaviour("slow", name, "stop", extra_ms=1_000, count=1))
+    pair.computer("n1").agents.break_resource(name)
+    assert pair.world.run_while(lambda: f"stop {name} n1" not in pair.calls, 10_000, poll_ms=50)
+
+
+@on_both_layers
+@pytest.mark.parametrize("fencing", [SWITCH, NO_FENCING])
+@pytest.mark.parametrize("workers", ["crmd", "ccm", "crmd ccm cib", "all"])
+def test_a_recovery_goes_on_after_the_restart_of_workers(layer, fencing, workers):
+    pair = Pair(fencing, *database("n1"), *service("theirs", "n2"), ground=layer)
+    pair.split()
+    fail_until_it_stops(pair, "db")
+    if workers == "all":
+        reload(pair, pair.node("n1"))
+    else:
+        for worker in workers.split():
+            pair.kill("n1", worker)
+    pair.run(15)
+    assert [call for call in pair.calls if call.startswith(("start", "promote"))] == ["start db n1", "promote db n1"]
 
 
 @on_both_layers

@@ -6,11 +6,12 @@ it is under Pacemaker with `two_node`.
 
 Rule. The DC writes `have-quorum="1"`, together with a record in its own node_state:
 
-    peer-fence-result="pending vip db=promoted"
+    peer-fence-result="pending db=promoted vip @7/n1-4711-9c-0f"
 
-The words after the first name what the node had when it lost its peer. Pacemaker's tools report `have-quorum`, and our
-own decisions call `has_quorum`. The schema of every release accepts that attribute, so a peer of an earlier release can
-take over the CIB. Only the DC's record counts, because such a peer does not delete it.
+The words after the first name what the node had when it lost its peer, and the view in which that was recorded. Earlier
+releases take the view for an unknown resource. Pacemaker's tools report `have-quorum`, and our own decisions call
+`has_quorum`. The schema of every release accepts that attribute, so a peer of an earlier release can take over the CIB.
+Only the DC's record counts, because such a peer does not delete it.
 """
 
 from __future__ import annotations
@@ -23,6 +24,7 @@ from ha.cib.language.values import is_true
 ATTRIBUTE = "peer-fence-result"
 PENDING = "pending"
 PROMOTED = "=promoted"
+VIEW = "@"
 
 
 class Survivor(Struct, frozen=True):
@@ -31,10 +33,13 @@ class Survivor(Struct, frozen=True):
     started: frozenset[str] = frozenset()
     promoted: frozenset[str] = frozenset()
     """A subset of `started`."""
+    view: str = ""
+    """The membership view in which the record is valid. Empty in a simulation, and from earlier releases."""
 
     def text(self) -> str:
         """Return the value of ATTRIBUTE."""
-        return " ".join([PENDING, *(name + PROMOTED * (name in self.promoted) for name in sorted(self.started))])
+        names = [name + PROMOTED * (name in self.promoted) for name in sorted(self.started)]
+        return " ".join([PENDING, *names, *([VIEW + self.view] if self.view else [])])
 
 
 def parse_survivor(text: str | None) -> Survivor | None:
@@ -42,8 +47,9 @@ def parse_survivor(text: str | None) -> Survivor | None:
     first, *words = (text or "").split() or [""]
     if first != PENDING:
         return None
+    view = words.pop().removeprefix(VIEW) if words and words[-1].startswith(VIEW) else ""
     promoted = (word.removesuffix(PROMOTED) for word in words if word.endswith(PROMOTED))
-    return Survivor(frozenset(word.removesuffix(PROMOTED) for word in words), frozenset(promoted))
+    return Survivor(frozenset(word.removesuffix(PROMOTED) for word in words), frozenset(promoted), view)
 
 
 def read_survivor(cib: Element) -> Survivor | None:

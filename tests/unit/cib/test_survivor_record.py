@@ -19,6 +19,11 @@ def test_the_record_of_the_dc_withholds_quorum():
     assert not has_quorum(cib("1"))
 
 
+def test_the_view_is_no_resource():
+    survivor = Survivor(frozenset({"db", "web"}), frozenset({"db"}), "7/n1-a")
+    assert parse_survivor(survivor.text()) == survivor
+
+
 def test_a_record_that_a_dc_of_an_earlier_release_has_left_on_its_peer_does_not_count():
     assert has_quorum(cib("2"))
 

@@ -8,12 +8,12 @@ Rule. The DC records in the status what this node has held since the split (`ha.
 and `start_guard` allow starts and promotions of only those resources. The peer does the same, and the two records are
 disjoint: a resource is started on one node only after the other has stopped it, and a stop ends the holding.
 
-A record is never taken over from the CIB or from another view, because the peer may have run the resources in between.
+A restarted crmd takes the record over from the CIB, because a resource may be between its stop and its start. A record
+of another view is never taken over, because the peer may have run the resources in between.
 """
 
 from __future__ import annotations
 
-from ha.ccm.msg import ViewId
 from ha.cib.language.survivor import Survivor
 from ha.crm.core.dc.shared_parts import SharedParts
 from ha.crm.core.member.local_state import LocalState
@@ -28,7 +28,6 @@ class Survival:
         self._triggers, self._timeline = shared.triggers, local.timeline
         self._own_fencing = own_fencing
         self._held = Survivor()
-        self._held_in: ViewId | None = None
         self._read_from: object = None
         """What `_held` was last extended from. Reading all histories at every step would be slow."""
 
@@ -69,11 +68,15 @@ class Survival:
     def _record(self) -> Survivor:
         if self._configuration.current.no_quorum_policy == "ignore":
             return Survivor()  # nothing is restricted, and each change of the record would abort the takeover
-        if self._held_in != self._membership.view_id:
-            self._held, self._held_in = Survivor(), self._membership.view_id
+        view_id = self._membership.required_view().id
+        view = f"{view_id.instance}/{view_id.coordinator}"
+        if self._held.view != view:
+            own = self._status.copy.nodes.get(self._context.node)
+            stored = own.survivor if own is not None else None
+            self._held = stored if stored is not None and stored.view == view else Survivor(view=view)
         members = self._joins.confirmed_members()
-        inputs = (self._held_in, members, self._status.write_count)
+        inputs = (view, members, self._status.write_count)
         if inputs != self._read_from or self._status.copy.has_changes:
             now, self._read_from = self._status.copy.held_by(members), inputs
-            self._held = Survivor(self._held.started | now.started, self._held.promoted | now.promoted)
+            self._held = Survivor(self._held.started | now.started, self._held.promoted | now.promoted, view)
         return self._held
