@@ -44,6 +44,7 @@ The node that receives a request is its coordinator. The node that calls a fence
 Rules
 
 * A target is fenced only if an agent succeeded, an operator confirmed it, or its watchdog must have reset it.
+* After an operator's confirmation, no pending fencing of that target calls another agent, on any node.
 * A power fencing has failed if the same incarnation of its target answers afterwards.
 * A fencing through sbd's disk counts only once the lease of the target's sbd has expired.
 * A target executes its own fencing only if it is the only member.

@@ -62,6 +62,7 @@ class Coordinator:
         self._node = cluster.node
         self._registry = registry
         self._log = log
+        self._device_calls = device_calls
         self._rate_limit = RateLimit(outbox, cluster, registry)
         self.attempts = Attempts(
             outbox, cluster, registry, self._rate_limit, device_calls, started, verdicts, self._finish
@@ -199,8 +200,12 @@ class Coordinator:
         return fenced if message.remote.session and fenced.life == message.remote.session else None
 
     def _find_pending(self, message: FenceNode) -> Request | None:
-        """Return the pending request for the same target, action and node incarnation or session, or None."""
+        """Return the pending request for the same target, action and node incarnation or session, or None.
+
+        The DC's unfencing also needs the same configuration, because an earlier one may use other parameters.
+        """
         equal = [r for r in self._requests.values() if (r.target, r.action) == (message.target, message.action)]
+        equal = [r for r in equal if message.cib_version in (None, r.cib_version)]
         if message.remote is not None:
             session = message.remote.session
             equal = [r for r in equal if (r.life == session if r.remote else r.state != "trying")]
@@ -344,16 +349,20 @@ class Coordinator:
             self._outbox.disarm(f"{kind} {request.key}")
 
     def on_fenced(self, fenced: Fenced) -> None:
-        """Answer the crmd's pending requests for a remote node with the success of another request.
+        """End the pending requests that the success of another one settles. They might fence a node that is back.
 
-        They would otherwise fence the node after it was connected again. No view ends them, as for a cluster node.
+        An operator's confirmation settles all, unless this node knows of another incarnation. A device's success
+        settles the crmd's requests for a remote node, because no view ends them, as it does for a cluster node.
         """
+        latest = self._cluster.incarnations.get(fenced.target, fenced.life)
+        is_confirmed = fenced.device == BY_HAND and fenced.life in ("", latest)
+        if is_confirmed:
+            self._device_calls.cancel(fenced.target)
         settled = [
             request
             for request in self._requests.values()
-            if request.remote and request.is_automatic and request.target == fenced.target
-            and "on" not in (request.action, fenced.action)
-            and (fenced.device == BY_HAND or fenced.life == request.life)
+            if request.target == fenced.target and "on" not in (request.action, fenced.action)
+            and (is_confirmed or (request.remote and request.is_automatic and fenced.life == request.life))
         ]  # fmt: skip
         for request in settled:
             self._remove(request)
@@ -365,7 +374,8 @@ class Coordinator:
     def confirm(self, request_id: str, target: str, requester: Requester) -> None:
         """Accept an operator's confirmation that `target` is down.
 
-        All pending off and reboot requests for it succeed.
+        All pending off and reboot requests for it succeed, and call no further agent. The other nodes do the same when
+        they receive the result (`on_fenced`).
         """
         if not is_name(target) or not is_name(request_id):
             nameless = Fenced(request_id=request_id, target=target, action="off", ok=False, reason="invalid node name")
@@ -383,6 +393,7 @@ class Coordinator:
         for request in [manual, *(r for r in waiting if r is not manual)]:
             if request.state != "over":
                 self._finish(request, True, device=BY_HAND)
+        self._device_calls.cancel(manual.target)
 
     # Membership ------------------------------------------------------------------------------------------------------
 

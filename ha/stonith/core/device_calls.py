@@ -15,8 +15,10 @@ from __future__ import annotations
 from collections import OrderedDict
 from collections.abc import Callable
 
+from msgspec import Struct
 from msgspec.structs import replace
 
+from ha.cib.msg import Version
 from ha.lib.log_events import NodeFenced
 from ha.lib.machine import Execute, Instant, Outbox, Remote
 from ha.stonith.core.cluster import CRMD, EVERY_STONITHD, Cluster
@@ -31,12 +33,24 @@ from ha.stonith.model.device import FENCE_WATCHDOG, Device
 from ha.stonith.model.execution import FAILURE, DropFenceJob, FenceAgentResult, KeepFenceRecord
 from ha.stonith.model.plan import may_execute_own
 from ha.stonith.model.records import OUTCOMES, Outcomes, Ticket, decode, encode
-from ha.stonith.msg import DeviceRan, Fenced, FenceEvent, FenceReport, RunDevice
+from ha.stonith.msg import DeviceRan, FenceAction, Fenced, FenceEvent, FenceReport, RunDevice
 
 MAX_OUTCOMES = 100
 """The number of results that are kept for repeated requests."""
 ADOPTED_TIMEOUT_MS = 300_000
 """How long an adopted fencing job is waited for. Its runner enforces the real timeout."""
+
+
+class Call(Struct, frozen=True):
+    """What two requests must have in common for one agent call to answer both."""
+
+    device: str
+    action: FenceAction
+    target: str
+    incarnation: str
+    is_of_operator: bool
+    cib_version: Version | None
+    """The configuration with which the DC wants the target unfenced."""
 
 
 class DeviceCalls:
@@ -66,12 +80,9 @@ class DeviceCalls:
         """The keys of the previous stonithd's running jobs, each with its request if that was received again."""
         self._held: dict[str, tuple[RunDevice, str]] = {}
         """The steps that wait for the configuration or their agent's metadata, by key, each with its coordinator."""
-        self._joined: dict[tuple[str, str, str, str, bool], dict[str, str]] = {}
+        self._joined: dict[Call, dict[str, str]] = {}
         """The requests (key and coordinator) that a pending call also answers, since a new DC repeats its
-        predecessor's.
-
-        The index is the device, action, target, target's incarnation, and whether the request names no view, as an
-        operator's does.
+        predecessor's. A call that was cancelled has no entry.
         """
 
     def subscribe(self, listener: Callable[[DeviceRan, str], None]) -> None:
@@ -147,17 +158,32 @@ class DeviceCalls:
         for step, requester in list(self._held.values()):
             self.run(step, requester)
 
+    def cancel(self, target: str) -> None:
+        """Let no pending step call an agent to fence a target that an operator has confirmed as off.
+
+        A queued or delayed call fails when its turn comes. A running agent is not killed, because that could leave a
+        reboot half done, but it is not retried.
+        """
+
+        def is_cancelled(step: Call | RunDevice | None) -> bool:
+            return step is not None and step.target == target and step.action != "on"
+
+        self._joined = {call: joined for call, joined in self._joined.items() if not is_cancelled(call)}
+        self._held = {key: held for key, held in self._held.items() if not is_cancelled(held[0])}
+        self._adopted = {key: None if is_cancelled(step) else step for key, step in self._adopted.items()}
+
     def _incarnation(self, step: RunDevice) -> str:
         """Return the target's latest known incarnation. For a remote node that is the session that the step names."""
         return step.remote.session if step.remote else self._cluster.incarnations.get(step.target, "")
 
     def _call_or_join(self, step: RunDevice, device: Device, requester: str, incarnation: str) -> None:
         """Queue the agent call, or let an equal pending call answer this request too."""
-        what = (step.device, step.action, step.target, incarnation, step.view is None)
+        what = Call(step.device, step.action, step.target, incarnation, step.view is None, step.cib_version)
         if what in self._joined:
             self._joined[what][step.key] = requester
             return
-        self._joined[what], began = {}, self._outbox.now
+        joined = self._joined[what] = {}
+        began = self._outbox.now
         task = Task(
             kind="fence", key=step.key, device=device, action=step.action, target=step.target,
             timeout_ms=max(1, step.timeout_ms), requester=requester, on_end=_nothing, skips_delays=step.skips_delays,
@@ -167,7 +193,8 @@ class DeviceCalls:
         def on_end(result: FenceAgentResult) -> None:
             result = self._checked(task, result)
             # First, because the local coordinator may request the same call again at once.
-            joined = self._joined.pop(what)
+            if self._joined.get(what) is joined:
+                del self._joined[what]
             self._announce_for_coordinator(step, task.requester, incarnation, began, result)
             self._report_result(task.key, task.requester, result, task.job)
             for key, other in joined.items():
@@ -176,7 +203,11 @@ class DeviceCalls:
         was_lost = step.target not in self._cluster.members
 
         def skip_reason() -> str:
-            """Return a reason to skip the DC's call if the target has joined while the call was waiting."""
+            """Return a reason to skip a cancelled call, or the DC's call for a target that has joined meanwhile."""
+            if self._joined.get(what) is not joined:
+                reason = f"{step.target} was confirmed as off"
+                self._outbox.log("info", f"{step.action} of {step.target} by {step.device} is cancelled: {reason}")
+                return reason
             if step.view is None or step.target not in self._cluster.members:
                 return ""
             has_joined = was_lost or self._cluster.joined_at[step.target] > began

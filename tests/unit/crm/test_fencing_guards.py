@@ -85,6 +85,16 @@ def test_only_unfencing_names_a_configuration_to_wait_for(action, version):
     assert [each.cib_version for each in dc.take(FenceNode)] == [version]
 
 
+@pytest.mark.parametrize(("digests", "recorded"), [("old", ["old"]), ("new", ["old", "new"])])
+def test_a_pending_unfencing_serves_a_later_action_only_for_the_same_devices(digests, recorded):
+    dc = LoneDc(options=FENCING)
+    for each in ("old", digests):
+        dc.request_event("stonith", "n3", stonith_action="on", digests_all=each)
+    for request in dc.take(FenceNode):
+        fence(dc, "n3", action="on", request_id=request.request_id)
+    assert [each.value for each in dc.take(UpdateAttribute) if each.name == "#digests-all"] == recorded
+
+
 @pytest.mark.parametrize(("ok", "demand"), [(True, Demand.DUE), (False, Demand.NONE)])
 def test_a_fencing_by_someone_else_needs_a_scheduler_run_only_if_it_has_worked(ok, demand):
     dc = LoneDc(options=FENCING)

@@ -148,3 +148,20 @@ def test_provides_unfencing_overrides_the_agent_metadata() -> None:
     world.nodes["n1"].fences("n3", key="f2")
     world.advance(1_000)
     assert world.called() == ["n1: keys on n2", "n1: port on n2", "n1: keys off n3"]
+
+
+@pytest.mark.parametrize("coordinator", ["n1", "n3"], ids=["the same DC", "a new DC"])
+def test_a_running_unfencing_does_not_answer_a_request_for_a_changed_device(coordinator):
+    world = World("", behave=lambda node, request: Behaviour(5_000) if request.action == "on" else OK)
+    world.metadata = ON_TARGET
+    world.configure(ONE_DISK)
+    world.nodes["n1"].fences("n2", "on", cib_version=world.version)
+    world.advance(500)
+    world.version = Version(0, 2, 0)
+    world.configure(primitive("keys", pcmk_host_list="n1 n2 n3", disks="a,b"))
+    world.nodes[coordinator].fences("n2", "on", key="f2", cib_version=world.version)
+    world.advance(6_000)
+    assert "f2" not in [told.request_id for told in world.nodes[coordinator].fenced()]
+    world.advance(5_000)
+    assert disks(world) == ["a", "a,b"]
+    assert [told.ok for told in world.nodes[coordinator].fenced() if told.request_id == "f2"] == [True]

@@ -46,6 +46,12 @@ class FencingRequest(Struct):
     was_target_lost: bool = False
 
 
+def _has_same_devices(pending: FencingRequest, action: RequestAction | None) -> bool:
+    """Return True if a pending unfencing was requested for the device definitions that `action` is to record."""
+    assert pending.action is not None and action is not None, "only the scheduler unfences"
+    return pending.action.meta.get("digests_all") == action.meta.get("digests_all")
+
+
 class Fencing:
     def __init__(self, local: LocalState, shared: SharedParts, losses: Losses, confirmations: Confirmations) -> None:
         self._context, self._membership, self._configuration = local.context, local.membership, local.configuration
@@ -106,7 +112,8 @@ class Fencing:
         if kind == "reboot" and self._may_be_own_cluster(target):
             kind = "off"
         for pending in self.requests.values():
-            if (pending.message.target, pending.message.action) == (target, kind) and self._is_for_session(pending):
+            is_equal = (pending.message.target, pending.message.action) == (target, kind)
+            if is_equal and self._is_for_session(pending) and (kind != "on" or _has_same_devices(pending, action)):
                 pending.action = action or pending.action
                 return
         message = FenceNode(
