@@ -200,12 +200,13 @@ def test_no_ban_is_lifted_while_the_operator_holds_the_resource(pause, resume):
 @pytest.mark.parametrize(
     "binding", ["group g db web last", pytest.param("colocation c INFINITY: web db", marks=REPEAT)]
 )
-def test_a_resource_that_has_to_follow_is_moved_less_and_less_often(binding):
+def test_a_resource_that_has_to_follow_stays_on_the_node_that_served_last(binding):
     lines = [web(), *(f"primitive {name} ocf:heartbeat:Dummy" for name in ("db", "last")), binding]
-    outage = Outage([*lines, "rsc_defaults resource-stickiness=100"]).run(330)
-    outage.starts.clear()
-    assert outage.run(70).tried() in ([*outage.where("db")] * 2, [*outage.where("db")] * 3)
-    outage.end().run(32)
+    outage = Outage([*lines, "rsc_defaults resource-stickiness=100"])
+    home = outage.where("db")
+    outage.run(40).starts.clear()
+    assert set(outage.run(130).tried()) == {*home} == {*outage.where("db")}
+    outage.end(*home).run(32)
     assert outage.where() == outage.where("db") != [] != outage.where("last")
 
 

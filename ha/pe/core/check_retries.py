@@ -13,6 +13,8 @@ is taken off the fail count after a pause, and the next run places the resource 
 * The pause doubles with the failures in a row, which lrmd counts. So it does not depend on the DC.
 * A retry that may disturb running resources has a longer limit for its pause. That is one for which a colocation would
   move another resource, and one of a clone that runs elsewhere.
+* While a retry that disturbs nothing is possible, one that does needs a reason to expect more of its node: the resource
+  served there last, or has not been tried there since. So a node with a fault of its own does not keep the others.
 * The failure stays in the history. It shows the reason, and lets a later DC repeat a lift that attrd has not received.
 """
 
@@ -130,9 +132,21 @@ def _retries_of(resource: Resource, nodes: list[Node]) -> Iterator[Retry]:
     if not bans:
         return
     round_at_s = max(ban.failed_at_s for ban in bans) + _pause_s(max(ban.in_a_row for ban in bans), MAX_PAUSE_S)
+    quiet = [ban for ban in bans if not _may_disturb(resource, ban.node)]
+    served = {node: _served_until_s(resource, node) for node in resource.cluster.nodes}
+    ended_s = max(served.values())
     for ban in bans:
-        own_at_s = ban.failed_at_s + _pause_s(ban.in_a_row, MAX_DISTURBING_PAUSE_S)
-        yield Retry(resource, ban, max(round_at_s, own_at_s) if _may_disturb(resource, ban.node) else round_at_s)
+        if ban in quiet:
+            yield Retry(resource, ban, round_at_s)
+        elif not quiet or ban.failed_at_s < ended_s or 0 < ended_s == served[ban.node]:
+            own_at_s = ban.failed_at_s + _pause_s(ban.in_a_row, MAX_DISTURBING_PAUSE_S)
+            yield Retry(resource, ban, max(round_at_s, own_at_s))
+
+
+def _served_until_s(resource: Resource, node: Node) -> int:
+    """Return the Unix time of the last failure of a monitor on the node, which follows a passed check, or else 0."""
+    prefix = f"last-failure-{_history_name(resource)}#monitor_"
+    return max((integer(value) or 0 for name, value in node.attributes.items() if name.startswith(prefix)), default=0)
 
 
 def _pause_s(in_a_row: int, limit_s: int) -> int:

@@ -25,11 +25,11 @@ def pauses(text):
     return {retry.ban.node.name: retry.at_s - NOW for retry in planned_retries(schedule(text, NOW).cluster)}
 
 
-def beside_app(resources, constraints, banned=NODES):
+def beside_app(resources, constraints, banned=NODES, more=None):
     """Return a CIB in which app runs on n1, and the check of web has failed on every node."""
     history = [*map(failed_often, NODES), running("app", "n1"), absent("app", NODES[1:]), absent("last", NODES)]
     history = history if "last" in resources else history[:-1]
-    transient = dict.fromkeys(banned, BAN)
+    transient = {node: BAN | (more or {}).get(node, {}) for node in banned}
     return cib(nodes=NODES, resources=resources, constraints=constraints, history=history, transient=transient)
 
 
@@ -37,11 +37,23 @@ def beside_app(resources, constraints, banned=NODES):
     ("web", WEB + APP), ("g", f'<group id="g">{WEB}{primitive("last")}</group>{APP}'),
 ])  # fmt: skip
 @pytest.mark.parametrize(("score", "disturbing"), [("500", "n2 n3"), ("-INFINITY", "n1"), ("-500", "n1"), ("50", "")])
-def test_a_try_that_moves_a_running_resource_has_the_long_pause(primary, resources, score, disturbing):
+def test_a_try_that_moves_a_running_resource_is_made_only_if_no_other_is_possible(
+    primary, resources, score, disturbing
+):
     constraint = f'<rsc_colocation id="c" rsc="app" with-rsc="{primary}" score="{score}"/>'
     tries = {node: plan(beside_app(resources, constraint, set(NODES) - {node})).executed() for node in NODES}
     assert [node for node, actions in tries.items() if "app_stop_0@n1" in actions] == disturbing.split()
-    assert pauses(beside_app(resources, constraint)) == {node: LONG if node in disturbing else SHORT for node in NODES}
+    assert pauses(beside_app(resources, constraint)) == {node: SHORT for node in NODES if node not in disturbing}
+
+
+@pytest.mark.parametrize(("served", "tried"), [
+    ({"n1": -5, "n2": -9}, {"n1": SHORT}), ({"n1": -9, "n2": -5}, {"n1": SHORT, "n2": LONG}),
+    ({"n1": 0}, {"n1": SHORT}), ({"n1": 1}, {"n1": SHORT + 1, "n2": LONG, "n3": LONG}),
+])  # fmt: skip
+def test_the_node_that_served_last_and_those_not_tried_since_are_worth_a_move(served, tried):
+    times = {node: {"last-failure-web#monitor_10000": str(NOW + at_s)} for node, at_s in served.items()}
+    text = beside_app(WEB + APP, '<rsc_colocation id="c" rsc="app" with-rsc="web" score="500"/>', more=times)
+    assert pauses(text) == tried
 
 
 @pytest.mark.parametrize(("state", "lifted"), [("up", ["n2"]), ("no-carrier", []), ("lost", []), ("returned", [])])
