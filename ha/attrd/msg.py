@@ -110,6 +110,25 @@ class KeepAttributes(Message, frozen=True, kw_only=True):
     """No resource was stopped, so save all attributes that agents have set."""
 
 
+class RequiredLink(msgspec.Struct, frozen=True, kw_only=True):
+    """A failed start or monitor of a resource with requires-link. The attrd of its node judges whether the link
+    explains it.
+    """
+
+    resource_id: str
+    operation: str
+    interval_ms: int
+    key: str
+    """The operation's transition key."""
+    target: str
+    address: str
+    """The resource's own address, or ""."""
+    floating: tuple[str, ...]
+    """The addresses of all resources."""
+    since_s: int
+    """The Unix time, by that node's clock, from which a missing link can have caused the failure."""
+
+
 class CountFailure(Message, frozen=True, kw_only=True):
     """From the crmd: record that an operation failed on a node at the Unix time `at_s`. The reply is Updated.
 
@@ -123,6 +142,9 @@ class CountFailure(Message, frozen=True, kw_only=True):
     interval_ms: int
     at_s: int
     fatal: bool = False
+    link: RequiredLink | None = None
+    counts: bool = True
+    """False for a probe, of which only `link` is passed on."""
 
 
 class ClearFailures(Message, frozen=True, kw_only=True):
@@ -188,6 +210,8 @@ class Change(msgspec.Struct, frozen=True, kw_only=True):
     clear: bool = False
     keep_private: bool = False
     """With `clear`, only the public attributes are removed. An owner of release 0.2.0 removes all."""
+    link: RequiredLink | None = None
+    """The owner computes the value from this failure. One before release 0.5.0 removes the attribute."""
 
 
 class Changes(Message, frozen=True, kw_only=True):

@@ -11,6 +11,7 @@
     remote_attributes  restoring and pruning the attributes of remote nodes
     saved_attributes   attributes that outlast a restart of the cluster software
     carriers           the state of the links that resources require
+    link_failures      ending the failures that such a link explains
     cib_writer         writing to the CIB, one request at a time
 
 Each node's attributes have one owner: the node's own attrd, or the oldest member's while the node is not a member. Only

@@ -6,10 +6,13 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
+from msgspec.structs import replace
+
 from ha.attrd.core.carriers import Carriers
 from ha.attrd.core.cib_writer import CIB, CibWriter
 from ha.attrd.core.cluster_waits import ClusterWaits
 from ha.attrd.core.context import MAX_PENDING_REQUESTS, Context
+from ha.attrd.core.link_failures import LinkFailures
 from ha.attrd.core.owner import Owner
 from ha.attrd.core.remote_attributes import RemoteAttributes
 from ha.attrd.core.requests import Requests
@@ -19,6 +22,7 @@ from ha.attrd.core.table_sync import TableSync
 from ha.attrd.msg import (
     AskTable,
     AwaitAttribute,
+    Change,
     Changes,
     ClearFailures,
     ClearNode,
@@ -77,13 +81,14 @@ class Attrd:
         context = self._context = Context(node)
         table = self._table = AttributeTable(node)
         self._writer = CibWriter(context, table)
-        self._requests: Requests = Requests(context, table, lambda change: self._owner.apply(node, change))
+        self._requests: Requests = Requests(context, table, lambda change: self._apply(node, change))
         self._owner: Owner = Owner(context, table, self._writer, self._requests.on_done)
         self._waits = ClusterWaits(context, table)
         self._saved = SavedAttributes(context, table, boot_id)
         self._remote = RemoteAttributes(context, table, self._owner)
         self._sync = TableSync(context, table, self._owner, self._saved, self._remote)
         self._carriers = Carriers(context, table, self._owner)
+        self._link_failures = LinkFailures(context, table, self._owner, self._carriers)
         self._queued: list[Received] = []
         """The requests that arrived before the table was loaded."""
         self._is_resend_armed = False
@@ -135,8 +140,10 @@ class Attrd:
                 self._on_timer(timer)
             case Finished(_, outcome):
                 self._carriers.on_interfaces(outcome)
+            case Wall(offset_ms):
+                self._link_failures.on_wall_clock(offset_ms)
             case _:
-                assert isinstance(event, Wall | Stopping), f"unexpected {event!r}"
+                assert isinstance(event, Stopping), f"unexpected {event!r}"
         if self._sync.is_ready:
             if self._rewrite_at is None or now >= self._rewrite_at:
                 self._compare_remote_attributes()
@@ -145,6 +152,7 @@ class Attrd:
                 for request in queued:
                     self._on_received(request)
             self._carriers.review()
+            self._link_failures.review()
             self._write_to_cib()
         self._update_resend_timer()
         return self._context.take()
@@ -205,7 +213,12 @@ class Attrd:
         if self._is_serving:
             for change in message.changes:
                 if self._context.owns(change.node):
-                    self._owner.apply(sender.node, change)
+                    self._apply(sender.node, change)
+
+    def _apply(self, requester: str, change: Change) -> None:
+        if change.link is not None and change.node == self._context.node and not self._owner.has_applied(change):
+            change = replace(change, value=self._link_failures.on_failure(change.link))
+        self._owner.apply(requester, change)
 
     def _on_table(self, sender: Remote, message: Table) -> None:
         self._sync.on_table(sender, message)

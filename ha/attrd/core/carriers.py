@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import lru_cache
-from ipaddress import IPv4Interface, IPv6Interface, ip_address, ip_interface
+from ipaddress import IPv4Address, IPv4Interface, IPv6Address, IPv6Interface, ip_address, ip_interface
 
 from ha.attrd.core.context import Context
 from ha.attrd.core.owner import Owner
@@ -51,7 +51,16 @@ class Carriers:
         self._settles_at: dict[str, Instant] = {}
         """For each link that is LOST or RETURNED, when that state ends."""
         self._text: str | None = None
+        self._has_news = False
         self._serial = 0
+
+    def take_news(self) -> tuple[frozenset[str], tuple[Interface, ...]] | None:
+        """Return the watched targets and their interfaces, or None if nothing has happened since the last call."""
+        if not self._has_news:
+            return None
+        self._has_news = False
+        names = {link.interface for link in self._links.values()}
+        return frozenset(self._links), tuple(each for each in self._interfaces or () if each.name in names)
 
     def review(self) -> None:
         """Follow the list of targets, and correct the attribute. The DC may have cleared it, as after a partition."""
@@ -88,7 +97,7 @@ class Carriers:
 
     def _update(self) -> None:
         before, ends = self._links, self._settles_at
-        self._links, self._settles_at = {}, {}
+        self._links, self._settles_at, self._has_news = {}, {}, True
         if self._interfaces is not None:
             for target in self._wanted.split()[:MAX_TARGETS]:
                 found = _present_link(target, self._interfaces, before.get(target))
@@ -129,9 +138,8 @@ def find_link(target: str, interfaces: Sequence[Interface]) -> Link:
 
     That is the interface that has the address, or else the first with the smallest network that contains it.
     """
-    try:
-        address = ip_address(target)
-    except ValueError:
+    address = address_in(target)
+    if address is None:
         named = next((each for each in interfaces if each.name == target), None)
         return Link(target, State.MISSING) if named is None else _link_of(named)
     candidates = [
@@ -141,6 +149,14 @@ def find_link(target: str, interfaces: Sequence[Interface]) -> Link:
         if address in own.network
     ]
     return _link_of(max(candidates, key=lambda each: each[0])[1]) if candidates else Link("", State.MISSING)
+
+
+def address_in(word: str) -> IPv4Address | IPv6Address | None:
+    """Return the address that a word spells, or None for the name of an interface."""
+    try:
+        return ip_address(word)
+    except ValueError:
+        return None
 
 
 @lru_cache(maxsize=256)

@@ -74,6 +74,9 @@ class Owner:
         else:
             self._set(requester, change)
 
+    def has_applied(self, change: Change) -> bool:
+        return change.request_id in self._done or change.request_id in self._unwritten
+
     def _set(self, requester: str, change: Change) -> None:
         """Compute an attribute's new value and publish it, unless it is unchanged or exceeds a limit."""
         key = change.node, change.name

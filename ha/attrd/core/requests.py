@@ -36,6 +36,7 @@ from ha.attrd.msg import (
     Updated,
 )
 from ha.cib.language.node_names import node_key
+from ha.cib.language.required_links import LINK_FAILURE
 from ha.lib.machine import Instant
 
 REQUEST_TIMEOUT_MS = 20_000
@@ -95,7 +96,13 @@ class Requests:
         changes = [
             Change(request_id=f"{message.request_id}/{name}", node=node_key(message.node), name=name, value=value)
             for name, value in values.items()
+            if message.counts
         ]
+        if message.link is not None:  # it comes first, because the owner notes the count before the failure
+            name, node = LINK_FAILURE + message.resource_id, node_key(message.node)
+            changes.insert(
+                0, Change(request_id=f"{message.request_id}/{name}", node=node, name=name, link=message.link)
+            )
         self._submit_if_valid(sender, message.request_id, changes)
 
     def on_clear_failures(self, sender: Caller, message: ClearFailures) -> None:

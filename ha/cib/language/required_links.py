@@ -20,6 +20,8 @@ WANTED = ("#links", "#required")
 """The node and the name of the private attribute that lists the targets, separated by spaces."""
 CARRIERS = "#carriers"
 """Its value is such as "eth0/up/eth0,192.0.2.100 /missing/2001:db8::1": an interface, a state and the targets."""
+LINK_FAILURE = "#link-failure-"
+"""With a resource's id, the transient attribute that has its LinkFailure on that node."""
 MAX_TARGETS = 800
 """So many fit into one attribute, however long their names are."""
 
@@ -29,6 +31,8 @@ RETURN_MS = 10_000
 """A carrier that has returned attracts no running resource for this long, because the other nodes' may follow."""
 
 _ADDRESS = re.compile(r"[0-9A-Fa-f:.]{2,45}")
+_FAILURE = re.compile(r"(waiting|ended) (\S+) ([^\s/]+)/(\S*)")
+_COUNT = re.compile(r" (start|monitor)_([0-9]{1,18})=([0-9]{1,18})")
 
 
 class State(Enum):
@@ -57,6 +61,33 @@ class Link(NamedTuple):
     state: State
 
 
+class LinkFailure(NamedTuple):
+    """A resource's latest failure on a node, which a missing link explains (`ha.attrd.core.link_failures`)."""
+
+    has_ended: bool
+    key: str
+    """The transition key of the failed operation."""
+    target: str
+    address: str
+    """If not empty, the interface also needs an address of its own in the network of this one."""
+    counts: dict[tuple[str, int], int]
+    """By operation and interval: the fail counts before the link went away."""
+
+    def text(self) -> str:
+        """Return the attribute's value, such as "waiting 4:7:0:UUID eth0/192.0.2.100 monitor_10000=2 start_0=0"."""
+        counts = (f"{operation}_{interval_ms}={count}" for (operation, interval_ms), count in self.counts.items())
+        return " ".join(("ended" if self.has_ended else "waiting", self.key, f"{self.target}/{self.address}", *counts))
+
+
+def read_link_failure(text: str | None) -> LinkFailure | None:
+    """Return the failure in a value of LINK_FAILURE, or None if the value is missing or has an unknown form."""
+    found = _FAILURE.match(text or "")
+    if found is None:
+        return None
+    counts = {(operation, int(interval)): int(count) for operation, interval, count in _COUNT.findall(text or "")}
+    return LinkFailure(found[1] == "ended", found[2], found[3], found[4], counts)
+
+
 _STATES = {state.value: state for state in State}
 
 
@@ -66,6 +97,11 @@ def target_of(value: str, parameters: Mapping[str, str]) -> str:
         return value if LINK.accepts(value) else ""
     if nic := parameters.get("nic", "").partition(":")[0]:
         return nic if LINK.accepts(nic) else ""
+    return address_of(parameters)
+
+
+def address_of(parameters: Mapping[str, str]) -> str:
+    """Return the address in a resource's parameter ip, or ""."""
     address = parameters.get("ip", "").partition("/")[0]
     return address if _ADDRESS.fullmatch(address) else ""
 

@@ -4,9 +4,9 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
-from ha.cib.language.required_links import REQUIRES_LINK, Link, State, link_in_words
+from ha.cib.language.required_links import LINK_FAILURE, REQUIRES_LINK, Link, State, link_in_words, read_link_failure
 from ha.client.problems import Problem, not_checked, warning
 from ha.client.status.model import Finding
 from ha.config.name_lists import listed
@@ -35,6 +35,19 @@ def carrier_findings(cluster: Cluster) -> Iterator[Finding]:
         needs = "which needs a cluster node and a DC of release 0.4.0 or later"
         text = f"no carrier is reported for {REQUIRES_LINK} on {listed(sorted(silent))}, {needs}"
         yield not_checked("carrier-unknown", (), text, among=silent)
+
+
+def remedy_for_link(resource: Resource | None, nodes: Collection[Node]) -> str:
+    """Return the remedy for a resource's failures on these nodes if a missing link explains them all, or else ""."""
+    if resource is None:
+        return ""
+    name = LINK_FAILURE + (resource.id if resource.unique else resource.xml_id)
+    failures = (read_link_failure(node.attributes.get(name)) for node in nodes)
+    targets = [each.target for each in failures if each is not None and not each.has_ended]
+    if len(targets) < len(nodes):
+        return ""
+    places = listed(sorted(node.name for node in nodes))
+    return f"restore the link for {listed(sorted(set(targets)))} on {places}; the failure then ends by itself"
 
 
 def _doubts(cluster: Cluster) -> Iterator[tuple[Resource, Node, str, Link | None]]:

@@ -23,7 +23,7 @@ from ha.cib.language.values import boolean
 from ha.cib.model.resource_tree import inline_references, meta_values, outermost, templates
 from ha.cib.model.stop_chain import largest_minority, longest_probe_ms, longest_stop_chain_ms
 from ha.crm.model.first_starts import varying_definitions
-from ha.crm.model.links import link_targets
+from ha.crm.model.links import Links, read_required_links
 from ha.crm.model.priorities import priorities
 from ha.crm.model.ties import ties
 from ha.pe.model.blocking import Blocking, read_blocking
@@ -64,8 +64,7 @@ class Configuration(Struct, frozen=True):
     """The cloned primitives that may have notify=true."""
     trials: Mapping[str, int] = {}
     """The primitives that `ha resource try` has locked, each with the Unix time at which its trial is abandoned."""
-    links: tuple[str, ...] = ()
-    """The interfaces and addresses whose links resources require."""
+    links: Links = Links()
     varying_definitions: Mapping[str, str] = {}
     """A digest for each primitive whose parameters can differ between nodes or between operations."""
     left_running: frozenset[str] = frozenset()
@@ -207,7 +206,7 @@ class _Structure(NamedTuple):
     requires: frozenset[str]
     notified: frozenset[str]
     trials: Mapping[str, int]
-    links: tuple[str, ...]
+    links: Links
     varying_definitions: Mapping[str, str]
 
 
@@ -237,7 +236,7 @@ def _structure(sections: bytes, cut_off: int) -> _Structure:
         _requires(configuration) if b"requires" in text else frozenset(),
         _notified(configuration) if b"notify" in text else frozenset(),
         _trials(configuration) if TRIAL.encode() in text else {},
-        link_targets(configuration) if REQUIRES_LINK.encode() in text else (),
+        read_required_links(configuration) if REQUIRES_LINK.encode() in text else Links(),
         varying_definitions(configuration),
     )
 

@@ -5,7 +5,16 @@ from __future__ import annotations
 
 from functools import lru_cache
 
-from ha.cib.language.required_links import CARRIERS, Link, State, read_links
+from ha.cib.language.element import Element
+from ha.cib.language.required_links import (
+    CARRIERS,
+    LINK_FAILURE,
+    Link,
+    LinkFailure,
+    State,
+    read_link_failure,
+    read_links,
+)
 from ha.pe.model.cluster import Cluster, Node
 
 _read_links = lru_cache(maxsize=64)(read_links)
@@ -14,6 +23,12 @@ _read_links = lru_cache(maxsize=64)(read_links)
 def links_of(node: Node) -> dict[str, Link]:
     """Return the links by target, which the caller must not change. A node that is not online has none."""
     return _read_links(node.attributes.get(CARRIERS, "") if node.online else "")
+
+
+def link_failure(node: Node, history_id: str, entry: Element) -> LinkFailure | None:
+    """Return the node's record of a failure in a resource's history, or None unless a missing link explains it."""
+    failure = read_link_failure(node.attributes.get(LINK_FAILURE + history_id))
+    return failure if failure is not None and failure.key == entry.get("transition-key") else None
 
 
 def has_unsteady_link(cluster: Cluster) -> bool:

@@ -6,9 +6,10 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from ha.cib.language.element import Element, within
+from ha.cib.language.required_links import LINK_FAILURE
 from ha.pe.model.node import FEATURE_SET_ATTRIBUTE
 
-PER_RESOURCE = ("fail-count-", "last-failure-", "master-", "promotion-")
+PER_RESOURCE = ("fail-count-", "last-failure-", "master-", "promotion-", LINK_FAILURE)
 """Prefixes of the transient attributes that describe one resource. Only rules make them affect other resources."""
 
 SHOWN_BY_STATES = frozenset(

@@ -193,7 +193,7 @@ def address(name, value="auto", **parameters):
 def test_the_nodes_are_asked_for_the_target_that_the_scheduler_reads(resource, target):
     text = cluster([f"eth0/{state}/{target}" for state in (DOWN, DOWN, UP)], resource)
     assert places(text)["vip"] == "n3"
-    assert target in read_configuration(etree.fromstring(text)[0]).links
+    assert target in read_configuration(etree.fromstring(text)[0]).links.targets
 
 
 def test_the_number_of_trials_does_not_grow_with_the_resources(monkeypatch):

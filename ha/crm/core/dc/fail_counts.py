@@ -10,11 +10,15 @@ from __future__ import annotations
 
 from typing import TypeAlias
 
+from msgspec.structs import replace
+
 from ha.attrd.model import fail_count_name, last_failure_name
 from ha.attrd.msg import ClearFailures, ClearNode, CountFailure, Scope, UpdateAttribute, Updated
+from ha.cib.language.history import NOT_RUNNING, OK, RUNNING_PROMOTED
 from ha.crm.core.member.configuration import KnownConfiguration
 from ha.crm.core.member.context import Context
 from ha.crm.model.history import counts_as_failure, recorded_task
+from ha.crm.model.links import link_to_judge
 from ha.lrm.msg import OperationResult
 
 RETRY_MS = 500
@@ -24,6 +28,7 @@ ANSWER_TIMEOUT_MS = 2_000
 MAX_ANSWER_TIMEOUT_MS = 30_000
 MAX_PENDING = 1_000
 """The limit on unanswered updates. Further ones are dropped, with an error in the log."""
+PROBED_STATES = (OK, NOT_RUNNING, RUNNING_PROMOTED)
 
 Update: TypeAlias = UpdateAttribute | CountFailure | ClearFailures | ClearNode
 
@@ -45,7 +50,10 @@ class FailCounts:
 
         As in Pacemaker, on-fail=ignore leaves the count alone, except for the later runs of a recurring operation.
         """
+        link = link_to_judge(result, self._configuration.current.links)
         if not counts_as_failure(result):
+            if link is not None and result.rc not in PROBED_STATES:  # a failed probe can ban the node too
+                self._send(replace(self._failure(node, result), link=link, counts=False))
             return
         if self._has_timed_out:
             self._has_timed_out = False
@@ -62,13 +70,17 @@ class FailCounts:
             attribute = last_failure_name(name, operation, result.interval_ms)
             self.set_attribute(node, attribute, str(self._context.unix_s()))
             return
+        self._send(replace(self._failure(node, result), fatal=is_fatal, link=link))
+
+    def _failure(self, node: str, result: OperationResult) -> CountFailure:
+        name, operation = result.resource.id, recorded_task(result)
         # Every DC derives the same id, so attrd does not count a failure twice if the first DC dies.
         request_id = f"failure-{node}-{name}-{result.call_id}-{result.last_rc_change_s}-{result.user_data}"
         # failure-timeout counts from now. By the node's clock, or from the start of a hung call, it might be over.
-        self._send(CountFailure(
+        return CountFailure(
             request_id=request_id, node=node, resource_id=name, operation=operation, interval_ms=result.interval_ms,
-            at_s=self._context.unix_s(), fatal=is_fatal,
-        ))  # fmt: skip
+            at_s=self._context.unix_s(),
+        )  # fmt: skip
 
     def clear(self, resource_id: str, node: str, operation: str = "", interval_ms: int = 0) -> None:
         self._send(ClearFailures(
@@ -77,9 +89,14 @@ class FailCounts:
         ))  # fmt: skip
 
     def lower(self, resource_id: str, node: str, operation: str, interval_ms: int, count: int) -> None:
-        """Set the fail count of one operation to a lower number."""
-        if count:
-            self.set_attribute(node, fail_count_name(resource_id, operation, interval_ms), str(count))
+        """Set the fail count of one operation to a lower number.
+
+        A monitor keeps the time of its last failure, which shows the scheduler where the resource has served last.
+        """
+        if count or interval_ms:
+            self.set_attribute(
+                node, fail_count_name(resource_id, operation, interval_ms), str(count) if count else None
+            )
         else:
             self.clear(resource_id, node, operation, interval_ms)
 

@@ -24,12 +24,13 @@ class WantedLinks:
 
     def load(self, root: etree._Element) -> None:
         """Send the targets of the configuration that was just read from `root`, a <cib> or a <configuration>."""
-        self._is_in_use = self._is_in_use or bool(self._configuration.current.links) or root.find(_REPORT) is not None
+        targets = self._configuration.current.links.targets
+        self._is_in_use = self._is_in_use or bool(targets) or root.find(_REPORT) is not None
         self.send()
 
     def send(self) -> None:
         if self._is_in_use:
-            (node, name), value = WANTED, " ".join(self._configuration.current.links) or None
+            (node, name), value = WANTED, " ".join(self._configuration.current.links.targets) or None
             request_id = self._context.new_request_id()
             update = UpdateAttribute(request_id=request_id, node=node, name=name, value=value, private=True)
             self._context.send_to_worker("attrd", update)
