@@ -9,6 +9,7 @@ from ha.cib.language.history import LAST_FAILURE, has_never_started
 from ha.cib.language.rules import evaluate
 from ha.cib.language.values import integer
 from ha.client.problems import Problem, error, warning
+from ha.client.status.carriers import remedy_for_link
 from ha.client.status.instances import WantedInstances
 from ha.client.status.model import InstanceState, ResourceState, ResourceStatus
 from ha.client.status.remote_nodes import explained_connections, is_implicit
@@ -166,7 +167,8 @@ def _failures(cluster: Cluster, skipped: Collection[str]) -> Iterator[Problem]:
         by_reason.setdefault(reason_of(failure), set()).add(failure.node)
     for (name, task), by_reason in failed.items():
         places = "; and ".join(f"on {_listed(cluster, nodes)}: {reason}" for reason, nodes in by_reason.items())
-        remedy = f"fix the cause, then: ha resource cleanup {name}"
+        where = set[Node]().union(*by_reason.values())
+        remedy = remedy_for_link(cluster.find(name), where) or f"fix the cause, then: ha resource cleanup {name}"
         names = (node.name for nodes in by_reason.values() for node in nodes)
         yield warning("operation-failed", [name, task], f"{task} of {name} failed {places}", remedy, among=names)
 
@@ -226,7 +228,7 @@ def _ban_problem(instance: Resource, banned: Sequence[Node]) -> Problem:
     parts += (
         [f"failed its check on {', '.join(by_check)} and runs there only if no other node is left"] if by_check else []
     )
-    remedy = f"fix the cause, then: ha resource cleanup {name}"
+    remedy = remedy_for_link(instance, banned) or f"fix the cause, then: ha resource cleanup {name}"
     return warning("failed-too-often", [name], f"{name} {'; it '.join(parts)}", remedy, among=[*lasting, *by_check])
 
 

@@ -36,6 +36,7 @@ from ha.pe.core.configuration.operations import (
     role_after_failure,
 )
 from ha.pe.core.placement.node_scores import add_node_score, ban_everywhere, replace_by_ban
+from ha.pe.core.placement.required_links import link_on
 from ha.pe.core.status.connection_moves import has_failed_to_take_over
 from ha.pe.core.status.failcounts import clear_fail_count, fail_count, lrm_entries
 from ha.pe.core.status.history_entry import Entry
@@ -48,6 +49,7 @@ from ha.pe.core.status.migration_history import (
 from ha.pe.model.action import FIRST_IMPLIES_THEN, OnFail
 from ha.pe.model.cluster import FailedOperation, Node, ParameterCheck, Resource
 from ha.pe.model.history import Recorded
+from ha.pe.model.links import link_failure
 from ha.pe.model.roles import Role
 
 
@@ -66,7 +68,7 @@ def read_operation(resource: Resource, node: Node, recorded: Recorded, findings:
     if recorded.execution is None:
         return
     entry = Entry(resource, node, recorded, recorded.execution)
-    expired = _check_expiry(entry)
+    expired = _check_expiry(entry) or (entry.masks_failure and _has_ended_with_link(entry))
     original_exit = entry.exit_code
     _reinterpret(entry, findings, expired)
     if expired and _drop_expired(entry, original_exit):
@@ -152,6 +154,15 @@ def _check_expiry(entry: Entry) -> bool:
         # Such a probe result is not a failure, so it does not expire.
         expired = False
     return expired
+
+
+def _has_ended_with_link(entry: Entry) -> bool:
+    """Return True for a failure that a missing link explains, once that link is back. An extension.
+
+    The resource is still recovered from it, but it bans no node and is not shown.
+    """
+    failure = link_failure(entry.node, entry.owner, entry.element)
+    return failure is not None and failure.has_ended
 
 
 def _succeeded(entry: Entry) -> bool:
@@ -361,7 +372,7 @@ def _failure_is_newer(entry: Entry, last_failure: Element | None) -> bool:
 
 def record_failure(entry: Entry) -> None:
     """Add a failure to the list for the status display, once per operation and node. Offline nodes are skipped."""
-    if not entry.node.online:
+    if not entry.node.online or _has_ended_with_link(entry):
         return
     cluster = entry.resource.cluster
     if (entry.key, entry.node.id) in cluster.failed_keys:
@@ -405,10 +416,18 @@ def _handle_failure(entry: Entry, parent: Resource, findings: Findings) -> None:
             findings.on_fail = on_fail
         return
     _apply_failure(entry, on_fail, role, findings)
-    if entry.execution is Execution.ERROR_HARD:
-        add_node_score(parent, entry.node, MINUS_INFINITY, "hard error")
-    elif entry.execution is Execution.ERROR_FATAL:
+    if entry.execution is Execution.ERROR_FATAL and not _may_lack_link(entry):
         ban_everywhere(parent, "fatal error")
+    elif entry.execution in (Execution.ERROR_HARD, Execution.ERROR_FATAL) and not _has_ended_with_link(entry):
+        add_node_score(parent, entry.node, MINUS_INFINITY, "hard error")
+
+
+def _may_lack_link(entry: Entry) -> bool:
+    """Return True if "not configured" may only mean that this node lacks an interface, as it does for IPaddr2.
+
+    An extension. It does not wait for the node's report about the link, which can arrive after the failure.
+    """
+    return entry.task in ("start", "monitor") and bool(link_on(entry.resource, entry.node)[0])
 
 
 def _apply_failure(entry: Entry, on_fail: OnFail, role: Role, findings: Findings) -> None:
