@@ -30,6 +30,7 @@ What drives it:
   partial_failures       the runs with these, which `disk_checks` and `progress` judge
   pairs                  the runs with two nodes, and the checkers of the node that has lost its peer
   planned_stops          the runs that stop nodes in maintenance, or after a failure was cleared
+  planned_actions        the runs in which stops, reloads, standby and node changes must fence and reset nobody
   search                 one more fault after every step of a failover
   replay                 replays recordings of real workers
 

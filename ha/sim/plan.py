@@ -136,6 +136,12 @@ ARBITER_SEEDS = 19_000_000
 PLANNED_STOP_SEEDS = 20_000_000
 """From this seed on, nodes are stopped in maintenance, or after a failure was cleared (`ha.sim.planned_stops`)."""
 
+MIXED_SEEDS = 21_000_000
+"""From this seed on, partial failures overlap with operators, maintenance, node changes and an older release."""
+
+PLANNED_ACTION_SEEDS = 22_000_000
+"""From this seed on, planned actions must fence and reset nobody (`ha.sim.planned_actions`)."""
+
 MIN_FAULTS, MAX_FAULTS = 5, 18
 
 
@@ -242,6 +248,9 @@ class Plan(Struct, frozen=True):
 
     has_planned_stops: bool = False
 
+    stop_timeout_s: int = 0
+    """If set, it is the timeout of every stop."""
+
     def monitor(self, interval_s: int) -> str:
         """Return the words that configure a monitor. Intervals are short in runs that often wait for monitors."""
         return f"op monitor interval={1 + interval_s % 2 if self.rounds or self.pair else interval_s}s"
@@ -298,7 +307,10 @@ class Plan(Struct, frozen=True):
             *disk_faults.FAILING_DISKS, *disk_faults.LOST_DISKS, *path_faults.LONG_PACKETS * 2, *workers * 3,
             *(fencing_faults.WITH_DEVICES if self.fencing else (fencing_faults.boot_quickly,)),
         )  # fmt: skip
-        return base + TIE_BREAKERS[self.tie_breaker] + partial * 2
+        planned = (
+            OPERATORS * self.operators + ADMINISTRATORS * self.administrators + NODE_CHANGES * bool(self.newcomers)
+        )
+        return base + TIE_BREAKERS[self.tie_breaker] + partial * 2 + planned * 2
 
     def _of_a_pair(self, pair: Pair) -> tuple[FaultInjector, ...]:
         """Only with a power switch does the cluster check that a fenced machine is silent."""
@@ -360,6 +372,10 @@ def plan(seed: int, layer: str = "heartbeat") -> Plan:
 
 def _drawn(seed: int) -> Plan:
     chance = Random(f"{seed}/plan")
+    if seed >= PLANNED_ACTION_SEEDS:
+        return _with_planned_actions(chance)
+    if seed >= MIXED_SEEDS:
+        return _with_mixed_faults(chance)
     if seed >= PLANNED_STOP_SEEDS:
         return _with_planned_stops(chance)
     if seed >= ARBITER_SEEDS:
@@ -419,6 +435,45 @@ def _drawn(seed: int) -> Plan:
         older=chance.randrange(1, nodes + 1) if chance.random() < OLDER_SHARE else 0,
         tie_breaker=chance.choice(TIE_BREAKER_CHOICES) if nodes % 2 == 0 and seed % 7 in TIE_BREAKER_SEEDS else "",
         detector="adaptive" if seed % 11 in ADAPTIVE_SEEDS else "fixed",
+    )
+
+
+def _with_planned_actions(chance: Random) -> Plan:
+    nodes, means = chance.choice((2, 2, 2, 2, 3, 3, 3, 3, 4)), chance.choice(("device", *["watchdog", "both"] * 2))
+    has_tie_breaker = (nodes == 2 and means == "watchdog") or (nodes % 2 == 0 and chance.random() < 0.25)
+    return Plan(
+        nodes=nodes,
+        fencing=means != "watchdog",
+        fails_partly=True,
+        profile="planned",
+        faults=2,
+        drift_ppm=tuple(chance.choice((0, chance.randrange(-200, 200))) for _ in range(nodes)),
+        older=chance.randrange(1, nodes + 1) if chance.random() < OLDER_SHARE else 0,
+        tie_breaker="register" * has_tie_breaker,
+        watchdog_ms=0 if means == "device" else PARTIAL_WATCHDOG_MS if has_tie_breaker else WATCHDOG_MS,
+        watchdogs_fence=True,
+        newcomers=int(nodes < 4 and chance.random() < 0.2),
+        promotions=chance.random() < 0.25,
+        chained=chance.random() < 0.5,
+        stop_timeout_s=60,
+        variations=(STICKY,) * (chance.random() < 0.7),
+    )
+
+
+def _with_mixed_faults(chance: Random) -> Plan:
+    """Add operators to a plan with overlapping partial failures. Random deletions could leave watchdogs no quorum."""
+    draw = chance.choice((_with_partial_failures, _of_two_nodes))
+    while (drawn := draw(chance)).profile != "all":
+        pass
+    may_change_nodes = drawn.pair is None and not drawn.watchdog_ms and drawn.nodes < 4
+    return replace(
+        drawn,
+        faults=chance.randrange(4, 12),
+        operators=True,
+        administrators=chance.random() < 0.6,
+        restarts=chance.random() < 0.6,
+        newcomers=int(may_change_nodes and chance.random() < 0.6),
+        older=chance.randrange(1, drawn.nodes + 1) if chance.random() < 2 * OLDER_SHARE else 0,
     )
 
 

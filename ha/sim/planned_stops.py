@@ -51,7 +51,7 @@ class PlannedStops(Swarm):
         check.armed = False
 
     def _change(self, *lines: str) -> None:
-        node = next(node.name for node in self.world.nodes.values() if "cib" in node.processes)
+        node = next(name for name in self.counted() if "cib" in self.cluster.node(name).processes)
         written = self.cluster.configure(node, to_xml(list(lines), self.cluster.node_ids(node)))
         assert written.outcome == "committed", f"{lines} is refused: {written.reason}"
 
@@ -75,7 +75,7 @@ class PlannedStops(Swarm):
     def _stop_in_maintenance(self, *, is_disturbed: bool) -> None:
         world, chance = self.world, self.context.chance
         names = chance.sample(list(world.nodes), self.plan.nodes)
-        begin, end = chance.choice(_maintenances(names))
+        begin, end = chance.choice(maintenances(names))
         self._change(*begin)
         self.cluster.run_until_idle()
         absent = self.cluster.places()[chance.choice(self.resources)][0]
@@ -177,7 +177,7 @@ class PlannedStops(Swarm):
             raise Violation(PLANNED_STOP, f"the cleared failure is in the status: {found!r}")
 
 
-def _maintenances(names: list[str]) -> list[tuple[list[str], list[str]]]:
+def maintenances(names: list[str]) -> list[tuple[list[str], list[str]]]:
     """Return the ways to leave all resources running, each as the lines that begin it and those that end it."""
     return [
         (["property maintenance-mode=true"], ["property maintenance-mode=false"]),

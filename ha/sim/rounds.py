@@ -27,6 +27,7 @@ from ha.sim.operators import Command, Round
 from ha.sim.pairs.swarm import Pairs
 from ha.sim.partial_failures import PartialFailures
 from ha.sim.plan import plan
+from ha.sim.planned_actions import PlannedActions
 from ha.sim.planned_stops import PlannedStops
 from ha.sim.process import Process
 from ha.sim.remote.swarm import RemoteSwarm
@@ -178,6 +179,8 @@ def swarm_for(seed: int) -> type[Swarm]:
     drawn = plan(seed)
     if drawn.pair:
         return Pairs
+    if drawn.profile == "planned":
+        return PlannedActions
     if drawn.has_planned_stops:
         return PlannedStops
     if drawn.fails_partly:

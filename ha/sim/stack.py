@@ -251,10 +251,11 @@ def make_world_on(layer: str, names: list[str], options: dict[str, str], seed: i
 def swarm_configuration(plan: Plan) -> list[str]:
     """Return the resources and constraints of a swarm run, in crm shell syntax.
 
-    With watchdogs, stop timeouts are so short that the takeover grace ends before the watchdog timeout. The run then
-    tests the wait for the watchdog.
+    With watchdogs, stop timeouts are by default so short that the takeover grace ends before the watchdog timeout. The
+    run then tests the wait for the watchdog.
     """
-    stop = " op stop timeout=2s" if plan.watchdog_ms else ""
+    stop_s = plan.stop_timeout_s or (2 if plan.watchdog_ms else 0)
+    stop = f" op stop timeout={stop_s}s" if stop_s else ""
     meta = " meta detect-power-off=true" if plan.detects_power_off else ""
     fencing = [f"primitive fence stonith:{plan.device}{meta} {plan.monitor(60)}"] if plan.fencing else []
     return [
