@@ -38,7 +38,7 @@ class Usage(Struct, frozen=True):
     """What a running sbd uses. Its file may have changed since it started."""
 
     disks: tuple[str, ...] = ()
-    """The real paths of the disks that it reads."""
+    """The real paths of the disks that have a watcher, also one that hangs."""
     watchdog: str = ""
     """The device that it holds open; "" for none."""
     follows_pacemaker: bool = False

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import subprocess
+import threading
 from pathlib import Path
 
 import pytest
@@ -11,6 +12,8 @@ import pytest
 from ha.client.check.sbd import sbd_findings
 from ha.config.convert import older_cib
 from ha.lib.saved_text import ConfigError
+from ha.lib.sbd import watchers
+from ha.lib.sbd.header import read_timeouts_s
 from ha.lib.sbd.model import Daemon
 from ha.lib.sbd.settings import read_sbd_settings, refuse_shared_watchdog
 from ha.lib.sbd.watchers import find_daemon
@@ -105,13 +108,15 @@ def test_the_conversion_names_the_nodes_and_the_settings():
     [
         ("sbd: watcher: {disk} - slot: 0 - uuid: 7c1e", "S", 10, True),
         ("sbd: watcher: {disk} - slot: 0", "T", 10, False),
+        ("sbd: watcher: {disk} - slot: 0", "D", 10, False),
         ("sbd: watcher: {disk} - slot: 0", "S", 1, False),
         ("sbd: watcher: {disk}2 - slot: 0", "S", 10, False),
         ("sbd: watcher: Pacemaker", "S", 10, False),
         ("sbd\0-d\0{disk}\0list", "S", 10, False),
     ],
 )
-def test_only_an_active_watcher_of_the_disk_counts(tmp_path, title, state, parent, found):
+def test_only_an_active_watcher_of_the_disk_counts(tmp_path, monkeypatch, title, state, parent, found):
+    monkeypatch.setattr(watchers, "HANG_S", 0.1)
     disk, link = tmp_path / "disk", tmp_path / "by-id"
     link.symlink_to(disk)
     fill_proc(tmp_path, [INQUISITOR, (11, title.format(disk=disk), f"{state} {parent}")])
@@ -136,3 +141,24 @@ def test_only_an_active_watcher_of_the_disk_counts(tmp_path, title, state, paren
 def test_the_processes_show_when_sbd_feeds_the_watchdog(tmp_path, processes, expected):
     fill_proc(tmp_path, processes)
     assert find_daemon([], tmp_path) == expected
+
+
+def test_a_watcher_that_waits_for_a_moment_has_its_disk(tmp_path, monkeypatch):
+    monkeypatch.setattr(watchers, "HANG_S", 60)
+    fill_proc(tmp_path, [INQUISITOR, (11, WATCHER[1], "D 10")])
+    stat, later = tmp_path / "11/stat", tmp_path / "later"
+    later.write_text(stat.read_text().replace(" D ", " S "))
+    threading.Timer(0.2, later.replace, [stat]).start()
+    assert find_daemon(["/dev/a"], tmp_path).watched == {"/dev/a"}
+
+
+@pytest.mark.parametrize("title", [WATCHER[1], "/usr/sbin/sbd\0-d\0/dev/a\0dump"], ids=["watcher", "earlier reading"])
+def test_no_process_is_started_for_a_disk_on_which_one_hangs(tmp_path, monkeypatch, title):
+    monkeypatch.setattr(watchers, "HANG_S", 0.1)
+    root = node_with(tmp_path, GOOD)
+    root.path("/usr/sbin/sbd").write_text(f'#!/bin/sh\necho $2 >>{tmp_path}/read; echo "Timeout (msgwait) : 7"\n')
+    fill_proc(tmp_path, [INQUISITOR, (11, title, "D 10")])
+    with pytest.raises(OSError, match="the disk /dev/a hangs"):
+        read_timeouts_s(root, ["/dev/a"], "msgwait", proc=tmp_path)
+    assert read_timeouts_s(root, ["/dev/a", "/dev/b"], "msgwait", proc=tmp_path) == [7]
+    assert (tmp_path / "read").read_text() == "/dev/b\n"

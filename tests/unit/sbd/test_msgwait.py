@@ -76,6 +76,11 @@ def test_the_check_reports_a_disk_that_it_cannot_read(root, monkeypatch, disk, c
     assert weight == "warning" and "was not compared" in what and cause in what
 
 
+def test_a_hanging_disk_does_not_hide_the_header_of_another(root, monkeypatch):
+    monkeypatch.setattr(header, "DUMP_TIMEOUT_S", 2)
+    assert header.read_timeouts_s(root, ["/dev/hung", "/dev/wait60"], "msgwait") == [60]
+
+
 def test_only_a_fence_sbd_without_disks_gets_those_of_sbd(root):
     assert default_disks(root, "fence_sbd", {}) == {"devices": "/dev/wait10,/dev/wait120"}
     assert default_disks(root, "fence_sbd", {"devices": "/dev/a"}) == default_disks(root, "fence_scsi", {}) == {}

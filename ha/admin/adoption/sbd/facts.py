@@ -81,7 +81,7 @@ def _read(root: Root, proc: Path) -> SbdFacts:
     held = running.watchdog if running else ""
     links = (root.path(f"/etc/systemd/system/{unit}.service.requires/sbd.service") for unit in _REQUIRING_UNITS)
     corosync = active.settings(root) or conf.load(root)
-    unreadable = _unreadable(root, settings, running) if running else ()
+    unreadable = _unreadable(root, settings, running, proc) if running else ()
     readable = tuple(set(running.disks) - set(unreadable)) if running and running.follows_pacemaker else ()
     return SbdFacts(
         settings=settings,
@@ -99,12 +99,15 @@ def _read(root: Root, proc: Path) -> SbdFacts:
     )
 
 
-def _unreadable(root: Root, settings: SbdSettings | None, running: Usage) -> tuple[str, ...]:
-    """Read the header of each watched disk, because a watcher can keep its title while the disk hangs."""
+def _unreadable(root: Root, settings: SbdSettings | None, running: Usage, proc: Path) -> tuple[str, ...]:
+    """Return the disks that lack a watcher, whose watcher hangs, or whose header cannot be read.
+
+    `read_timeouts_s` applies stonithd's rule for a watcher. Its own reading also finds a hang that has only just begun.
+    """
     unreadable = {os.path.realpath(disk) for disk in (settings.disks if settings else ())} - set(running.disks)
     for disk in running.disks:
         try:
-            read_timeouts_s(root, [disk], "msgwait")
+            read_timeouts_s(root, [disk], "msgwait", proc=proc)
         except OSError:
             unreadable.add(disk)
     return tuple(sorted(unreadable))
