@@ -18,6 +18,7 @@ from ha.admin.kit.shell import REACH_TIMEOUT_S, Shell, last_line, playground_fol
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.problems import Problem
+from ha.lib.escaping import printable
 from ha.lib.ssh import CONNECTION_LOST
 from ha.root import KERNEL_BOOT_ID
 
@@ -33,7 +34,18 @@ It has no input, so dpkg would fail at its question about a changed configuratio
 answer. DPKG_FORCE replaces dpkg's built-in flags, which are the other two.
 """
 _BOOT_ID = f'echo; cat "$HA_ROOT/run/heartbeat/boot_id" 2>/dev/null || cat {KERNEL_BOOT_ID}'
-_REBOOT = "if [ -d /run/systemd/system ]; then systemctl reboot; else reboot; fi"
+_REBOOT = "if [ -d /run/systemd/system ]; then SYSTEMCTL_SKIP_AUTO_SOFT_REBOOT=1 systemctl reboot; else reboot; fi"
+"""With a mount at /run/nextroot, systemctl would otherwise reboot softly, and keep the kernel and its boot id."""
+_LOGIND = "org.freedesktop.login1 /org/freedesktop/login1 org.freedesktop.login1.Manager"
+_INHIBITORS = f"""
+echo
+if [ -z "$HA_ROOT" ] && busctl get-property {_LOGIND} BlockWeakInhibited >/dev/null 2>&1; then
+    busctl --json=short call {_LOGIND} ListInhibitors
+else
+    echo '{{"data": [[]]}}'
+fi
+"""
+"""That property came with systemd 257, whose inhibitors of the mode `block` are the first that hold for root."""
 _BOOT_STATE = """
 echo
 if [ -n "$HA_ROOT" ] || [ ! -d /run/systemd/system ]; then echo running; else systemctl is-system-running || true; fi
@@ -53,6 +65,12 @@ class _Status(msgspec.Struct):
     """The part of `ha status --output-as json` that a roll reads, from a node of any release."""
 
     problems: list[_Problem]
+
+
+class _Inhibitors(msgspec.Struct):
+    """logind's reply. Each inhibitor has what, who, why, mode, uid and pid (org.freedesktop.login1(5))."""
+
+    data: tuple[list[tuple[str, str, str, str, int, int]]]
 
 
 class Hosts:
@@ -94,7 +112,10 @@ class Hosts:
         self._run(node, _START, "start Heartbeat")
 
     def reboot(self, node: str) -> None:
-        """Stop Heartbeat and begin a reboot. The init system does not stop a node that was started without it."""
+        """Stop Heartbeat and begin a reboot. If that is refused, start Heartbeat again.
+
+        The init system does not stop a node that was started without it.
+        """
         assert self.can_reboot
         self._run(node, "! rmd --status >/dev/null || rmd --stop", "stop Heartbeat")
         if self._playground is not None:  # whose nodes share one machine
@@ -104,7 +125,20 @@ class Hosts:
         lines: list[str] = []
         code = self._shell.stream(node, _REBOOT, lines.append, REACH_TIMEOUT_S)
         if code is not None and 0 < code < 128:  # the reboot may end the script or its connection
-            raise ClientError(Exit.ERROR, f"cannot reboot {node}: {' '.join(lines)}")
+            text = f"cannot reboot {node}: {' '.join(lines)}"
+            with ClientError.wrapping(ClientError, Exit.ERROR, f"{text}\n"):
+                self.start(node)
+            raise ClientError(Exit.ERROR, text)
+
+    def reboot_inhibitors(self, node: str) -> list[str]:
+        """Return a description of each lock for which systemd would refuse to reboot the node."""
+        with ClientError.wrapping(msgspec.MsgspecError, Exit.PROTOCOL, f"invalid list of inhibitors from {node}: "):
+            (locks,) = msgspec.json.decode(self._last_line(node, _INHIBITORS), type=_Inhibitors).data
+        return [
+            printable(f"{who} (pid {pid}): {why}")
+            for what, who, why, mode, _, pid in locks
+            if mode == "block" and "shutdown" in what.split(":")
+        ]
 
     def boot_id(self, node: str) -> str:
         return self._last_line(node, _BOOT_ID)

@@ -167,6 +167,15 @@ def test_a_reboot_may_end_its_connection_but_must_not_be_refused(shell, machines
         shell.let("n2", call, 127, b"not found\n")
     with pytest.raises(ClientError, match="cannot reboot n2: not found"):
         machines.reboot("n2")
+    assert shell.calls("n2").count("ha cluster start --no-wait") == 1
+
+
+def test_only_a_lock_that_blocks_a_shutdown_inhibits_the_reboot(shell, hosts):
+    assert hosts.reboot_inhibitors("n2") == []
+    kinds = [("sleep:shutdown", "block"), ("sleep", "block"), ("shutdown", "delay"), ("shutdown", "block-weak")]
+    reply = {"type": "a(ssssuu)", "data": [[[what, "backup", "it runs", mode, 0, 7] for what, mode in kinds]]}
+    shell.run = lambda *command, **options: f"Welcome!\n{json.dumps(reply)}\n".encode()
+    assert hosts.reboot_inhibitors("n2") == ["backup (pid 7): it runs"]
 
 
 def test_nodes_that_share_a_machine_never_reboot_it(shell, hosts):
