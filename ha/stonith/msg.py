@@ -355,6 +355,8 @@ class SbdReport(msgspec.Struct, frozen=True):
 
     They are in `unwatched`, so that releases which ignore `slot` do not rely on them either.
     """
+    lacks_disks: bool = False
+    """sbd has lost too many of its own disks, whether or not a device uses them. Releases before 0.5.0 send False."""
 
 
 class SbdStatus(Message, frozen=True, kw_only=True):
@@ -395,6 +397,8 @@ class SbdLease(Message, frozen=True, kw_only=True):
     until: ha.lib.machine.Instant
     grace_ms: int = 0
     """An answer to sbd must become invalid by itself, at the latest this long after `until`."""
+    name: str = ""
+    """The name under which sbd looks for its node, which is that of its slot. "" if it is not known."""
 
 
 class WithholdSbdLease(Message, frozen=True, kw_only=True):

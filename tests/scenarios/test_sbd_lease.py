@@ -237,3 +237,13 @@ def test_random_faults_never_make_the_service_run_twice(seed):
         cluster.play(f"run {chance.choice((300, 2_000, 8_000, 20_000, 40_000))} ms")
     cluster.play("heal\nrun 150 s")
     assert sum(node.agents.may_be_active("web") for node in world.nodes.values()) == 1
+
+
+@pytest.mark.parametrize(
+    ("count", "line"), [(2, "the stop of n2 gets n1 reset"), (3, "if the stop of n2 costs quorum, it gets n1 reset")]
+)
+def test_a_stop_logs_the_reset_that_it_causes(count, line):
+    cluster = Cluster(count, first="n1", reset_ms=FASTEST_MS)
+    cluster.lose_disk("n1")
+    assert line in cluster.play("allow restarts\nrun 3 s\nshut down n2\nrun 25 s")
+    assert cluster.resets == (["n1"] if count == 2 else [])

@@ -76,7 +76,14 @@ class LiveCluster:
 
     def absence_obstacles(self, node: str) -> list[str]:
         """Return a sentence for each reason why a service would stay down without this node."""
-        return [text for absence in self._of_roll.rehearse([node]).values() for text in absence.obstacles]
+        found = [text for absence in self._of_roll.rehearse([node]).values() for text in absence.obstacles]
+        resets = self._of_roll.resets_by_stop(node)
+        return [*found, resets.warning] if resets.others else found
+
+    def stop_warnings(self, node: str) -> list[str]:
+        """Return a warning if the stop of this node gets it or another node reset."""
+        warning = self._of_roll.resets_by_stop(node).warning
+        return [warning] if warning else []
 
     def is_in_standby(self, node: str) -> bool:
         return node in self.facts().in_cib and self._of_roll.is_in_standby(node)

@@ -70,7 +70,8 @@ class Removal:
         return ""
 
     def risks(self) -> list[str]:
-        situation, found = self._situation, []
+        situation = self._situation
+        found = self._cluster.stop_warnings(situation.node)
         if self._why_unreached:
             found += [f"the machine keeps its files: {self._why_unreached}", *situation.risks_of_return()]
         if situation.facts.has_quorum_device and len(situation.facts.votes.keys() - {situation.node}) == 1:

@@ -97,7 +97,8 @@ class Replacement:
         return self.locks_out and not self._situation.why_no_rotation
 
     def risks(self) -> list[str]:
-        return list(self._situation.risks_of_return()) if self.locks_out else []
+        found = self._cluster.stop_warnings(self._situation.node) if self.restarts else []
+        return [*found, *self._situation.risks_of_return()] if self.locks_out else found
 
     def run(self, report: Report) -> Result:
         """Return what has moved when the standby ended."""

@@ -23,6 +23,7 @@ from ha.client.problems import Problem
 from ha.client.proposals import commit, read_cluster
 from ha.client.rehearsal.absence import Absence, rehearse_absence
 from ha.client.rehearsal.source import read_source
+from ha.client.rehearsal.stop_resets import Resets, resets_by_stop
 from ha.client.source.attributes import query
 from ha.client.source.idle import await_idle
 from ha.client.source.member_reports import member_reports
@@ -58,6 +59,9 @@ class LiveCluster:
 
     def disk_warnings(self, names: Iterable[str]) -> list[str]:
         return disk_warnings(self._root, names)
+
+    def resets_by_stop(self, node: str) -> Resets:
+        return resets_by_stop(self._root, [node])
 
     def outages(self) -> list[Problem]:
         return outages(read_cluster(self._root))

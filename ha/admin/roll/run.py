@@ -69,6 +69,11 @@ class Roll:
             raise _unchanged(objection)
         warnings += [f"if a reload fails, {line}" for line in describe_obstacles(absences)]
         warnings += self._cluster.disk_warnings(left) if job.reboot else []
+        for resets in map(self._cluster.resets_by_stop, left if job.reboot else ()):
+            if resets.others:
+                raise _refusal(resets.warning)
+            if resets.warning:
+                warnings.append(resets.warning)
         instances = self._cluster.instances()
         promoted = tuple(each for each in instances if each.is_promoted)
         best = pending(record, nodes, own, {each.node for each in promoted}, absences)

@@ -159,12 +159,33 @@ class Steps:
             hosts.reload(node)
         else:
             if hosts.boot_id(node) == progress.boot_id:
+                self._await_inhibitors(node)
                 self._prepare(progress)
+                self._announce_resets(node)
                 self._report(Event(node, "rebooting", "reboot"))
                 hosts.reboot(node)
             self._await(lambda _: self._why_not_booted(progress))
             hosts.start(node)
         self._await(lambda _: "" if node in self._cluster.online() else f"{node} has not joined the cluster")
+
+    def _await_inhibitors(self, node: str) -> None:
+        """Wait until systemd would accept a reboot, while the node is still in the cluster."""
+
+        def why_not(_left_s: float = 0) -> str:
+            holders = self._hosts.reboot_inhibitors(node)
+            return f"the reboot of {node} is inhibited by {'; '.join(holders)}" if holders else ""
+
+        if reason := why_not():
+            self._report(Event(node, f"waiting, because {reason}"))
+            self._await(why_not)
+
+    def _announce_resets(self, node: str) -> None:
+        """Report that sbd will reset the stopping node. Refuse if it would reset the nodes that have the services."""
+        resets = self._cluster.resets_by_stop(node)
+        if resets.others:
+            raise ClientError(Exit.UNSAFE, resets.warning)
+        if resets.warning:
+            self._report(Event(node, resets.warning))
 
     def _why_not_booted(self, progress: NodeProgress) -> str:
         try:

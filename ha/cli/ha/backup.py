@@ -22,6 +22,7 @@ from ha.cli.ha.node_shell import open_shell
 from ha.cli.render import json_answer, terminal
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.rehearsal.stop_resets import resets_by_stop
 from ha.client.source.restore_maintenance import CONFIRM
 from ha.client.source.workers import require_running_cluster
 from ha.playground import layout
@@ -156,6 +157,8 @@ def destroy(everywhere: bool, yes: bool, dry_run: bool, timeout: float, root: Ro
         if not work.nodes:
             terminal.line(f"there is no cluster on {shell.own}: nothing was changed")
             return
+        if warning := resets_by_stop(root, None if everywhere else [shell.own]).warning:
+            terminal.warn(warning)
         if dry_run:
             terminal.line(f"The cluster would be stopped on {names}, saved in {folder}, and removed.")
             return

@@ -79,9 +79,15 @@ def _lease_lines(answer: FencingStatus) -> Iterator[str]:
         names = ", ".join(nodes)
         if obstacle:
             yield f"sbd has no lease on {names}, so a loss of the disk causes a reset: {obstacle}."
+            continue
+        takes = f"A fencing takes {max(answer.sbd_lease_waits[node] for node in nodes) / 1000:.0f} s."
+        if unnamed := ", ".join(node for node in nodes if node not in answer.sbd_slots):
+            yield (
+                f"sbd has a lease on {names}. A loss of the disk still resets {unnamed} if sbd runs there under "
+                f"another name than the node's, which is not known. {takes}"
+            )
         else:
-            wait_s = max(answer.sbd_lease_waits[node] for node in nodes) / 1000
-            yield f"sbd has a lease on {names}, so a loss of the disk resets no node. A fencing takes {wait_s:.0f} s."
+            yield f"sbd has a lease on {names}, so a loss of the disk resets no node. {takes}"
 
 
 def _survival_lines(survivals: Sequence[Survival]) -> Iterator[str]:

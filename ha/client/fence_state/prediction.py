@@ -87,11 +87,15 @@ class _ReportedSbd(SbdCoverage):
     def __init__(self, reported: FencingStatus | None) -> None:
         findings = reported.findings if reported else ()
         self._missing = {(each.device, each.node) for each in findings if each.sbd == "missing"}
+        self._lost = {(each.device, each.node) for each in findings if each.sbd == "running"}
         self._waits = reported.sbd_lease_waits if reported else {}
         self._slots = reported.sbd_slots if reported else {}
 
     def slots(self) -> dict[str, SbdSlot]:
         return self._slots
+
+    def has_lost(self, device: Device, node: str) -> bool:
+        return (device.id, node) in self._lost
 
     def lease_wait_ms(self, node: str) -> int:
         return self._waits.get(node, 0)
@@ -264,6 +268,8 @@ class Fencer:
     def _failure_on(self, node: str, name: str, target: str, action: FenceAction) -> str | None:
         registry = self._registry(node)
         device = registry.configuration.devices[name]
+        if self._sbd.has_lost(device, node):
+            return f"sbd on {node} cannot read the disk of {name}"
         needs_list = registry.check_actions(device, target, action) == ("list",)
         return self._evidence.failure(device, node, target, needs_list=needs_list)
 

@@ -19,6 +19,7 @@ baseline      the idle cluster from which every case starts
 stage         plays the loss of nodes
 losses        what happens between a loss and the scheduler's first run
 quorum        asks the cluster layer's quorum rules
+sbd_resets    the nodes that sbd resets when others are gone
 takeover      asks the controller's takeover verdict
 convergence   runs the scheduler until the cluster is idle
 timed_player  plays one transition, and adds up its times

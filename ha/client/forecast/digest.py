@@ -89,6 +89,8 @@ def _fencing(cluster: Cluster, fencing: FencingStatus | None) -> Iterator[object
         return
     yield bool(disarmed_for_s(cluster.options, cluster.now)), sorted(fencing.watchdogs.items())
     yield sorted((each.device, each.node) for each in fencing.findings if each.sbd == "missing" or each.wrong_slot)
+    if lost := sorted((each.device, each.node) for each in fencing.findings if each.sbd == "running"):
+        yield lost
     failed = {base.xml_id for each in cluster.failed if (base := cluster.find(each.resource_id)) and base.fence_device}
     doubted = failed | {each.device for each in fencing.drills if not each.ok}
     yield sorted(

@@ -17,6 +17,7 @@ from ha.client.forecast.losses import Loss, Membership
 from ha.client.forecast.model import Case, Outcome
 from ha.client.forecast.outcomes import Census, compare, instances_by_id, reasons_of, without_nodes
 from ha.client.forecast.record import DOWN
+from ha.client.forecast.sbd_resets import reset_by_absence
 from ha.client.forecast.settings import Settings
 from ha.client.problems import Problem, error
 from ha.crm.model.configuration import read_configuration
@@ -25,6 +26,7 @@ from ha.pe.explain.recorded_run import Judgement, judge
 from ha.pe.model.cluster import Cluster, Resource
 from ha.pe.simulate.edited_cib import EditedCib, Result
 from ha.pe.simulate.failures import count_failure
+from ha.stonith.model.sbd_lease import describe_reset
 
 _GENERIC_ERROR, _PROMOTED, _FAILED_PROMOTED = 1, 8, 9
 
@@ -43,8 +45,19 @@ class LossStage:
         self._simulator = Simulator(self._fencer, baseline.durations, baseline.now_s)
 
     def lose(self, nodes: tuple[str, ...]) -> Case:
-        """Return the consequences of the loss of these nodes. Raises CibError."""
+        """Return the consequences of the loss of these nodes, and of those that sbd then resets. Raises CibError."""
         case = Case(name=f"lose {', '.join(nodes)}", kind="lose", nodes=nodes)
+        baseline = self._baseline
+        reset = [name for name in reset_by_absence(baseline.settings, baseline.nodes, nodes) if name not in nodes]
+        if not reset:
+            return self._lose(case)
+        text = describe_reset(reset, f"the loss of {', '.join(nodes)}")
+        reasons = (error("sbd-disk-lost", (), text, f"repair the disk or its path on {', '.join(reset)}", among=reset),)
+        case = self._lose(replace(case, nodes=(*nodes, *reset)))
+        outcomes = tuple(replace(each, reasons=reasons) if each.reasons else each for each in case.outcomes)
+        return replace(case, nodes=nodes, outcomes=outcomes, notes=(text, *case.notes), is_problem=True)
+
+    def _lose(self, case: Case) -> Case:
         survivors = [node for node in self._baseline.nodes if node not in case.nodes]
         if not survivors:
             nowhere = {each.resource: replace(each, nodes=(), promoted=()) for each in self._baseline.resources}

@@ -24,7 +24,9 @@ MAX_SERVICES = 3
 """If a loss hits more services independently, they share one warning."""
 MAX_REASONS = 2
 MAX_NAMES = 5
-_OF_CLUSTER = ("no-quorum", "peer-unfenced", "node-unfenceable", "node-unclean", "node-unreachable", "no-monitor")
+_OF_CLUSTER = (
+    "no-quorum", "peer-unfenced", "node-unfenceable", "node-unclean", "node-unreachable", "no-monitor", "sbd-disk-lost",
+)  # fmt: skip
 _INTENDED = ("kept-away", "not-allowed")
 """The reasons that are named last, because they are usually part of the design."""
 

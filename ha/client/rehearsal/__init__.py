@@ -11,6 +11,7 @@ pair          asks the controller what one of two nodes keeps; also for `ha fenc
 excerpts      the part of a large CIB that one resource's failure concerns
 base_clones   separates resources that only share a clone which runs everywhere
 absence       plays a node's standby and shutdown, for a roll
+stop_resets   the nodes that a planned stop would get reset by sbd
 expectations  judges the `expect` lines
 
 The engine, which plays the loss of nodes, is in `ha.client.forecast`.

@@ -81,10 +81,17 @@ def _without_device(node: str, unfenceable: Problem) -> Problem:
 
 
 def _lost_sbd_disks(observed: Observations) -> Iterator[Finding]:
-    """Yield an error for the nodes that run only on sbd's lease. It also keeps a roll from stopping one of them."""
-    findings = observed.fencing.findings if observed.fencing else ()
-    if nodes := sorted({each.node for each in findings if each.sbd == "running"}):
-        text = f"sbd cannot read the fencing disk on {listed(nodes)}: a loss of quorum or a stop resets such a node"
+    """Yield an error for the nodes that sbd resets unless they have a lease."""
+    if observed.fencing is None:
+        return
+    if nodes := sorted({each.node for each in observed.fencing.findings if each.sbd == "running"}):
+        if any(observed.fencing.sbd_lease_obstacles.get(node) != "" for node in nodes):
+            consequence = "such a node is about to be reset, unless it has a lease"
+        elif _lacks_arbiter(observed):
+            consequence = "the stop or the loss of either node resets such a node"
+        else:
+            consequence = "a loss of quorum or a stop resets such a node"
+        text = f"sbd cannot read the fencing disk on {listed(nodes)}: {consequence}"
         yield error("sbd-disk-lost", (), text, "repair the disk or its path before you stop a node", among=nodes)
 
 

@@ -8,6 +8,7 @@ Rule. sbd has connections only during a lease (`ha.stonith.core.sbd_lease`), whi
 times it is refused at the handshake, as if nothing listened.
 
 * sbd gets a small CIB of its own and no notifications, so neither the real CIB nor other clients can affect it.
+* That CIB has the name that sbd looks for: its option -n, or else the host name at its start. The lease carries it.
 * Every answer expires by itself, in case this worker hangs. The watcher checks the time of a ping. It evaluates its
   last CIB again when it is disconnected, however late, so a rule there makes the node unclean after the lease's grace.
 * Where /proc hides sbd's name, it is recognized by the name in its first request.
@@ -23,6 +24,7 @@ from lxml import etree
 
 from ha.gateway.core.pacemakerd import reply_to_ping
 from ha.gateway.model.connections import Caller
+from ha.lib.escaping import printable
 from ha.lib.machine import Outbox
 from ha.proxy.core import cib_server
 from ha.proxy.core.calls import Call, Element
@@ -110,7 +112,7 @@ class Sbd:
                 cib_server.reply_to(call, 0)
             case _, "cib_query":
                 until_unix_s = (self._lease.until + self._lease.grace_ms + wall_offset_ms) // 1000 - 1
-                cib_server.reply_to(call, 0, healthy_cib(self._node, until_unix_s))
+                cib_server.reply_to(call, 0, healthy_cib(printable(self._lease.name) or self._node, until_unix_s))
             case _:
                 return False
         return True

@@ -4,7 +4,8 @@
     due ──► monitor ──► list ──► status of each target ──► report to all nodes
                └── fails ──► report at once; further calls would only wait for the same dead device
 
-For an sbd device, the disks' msgwait is read after the monitor, and compared with the fencing timeout.
+For an sbd device, the disks' msgwait is read after the monitor, and compared with the fencing timeout. While sbd has
+lost the disks, the test fails without a call, which could hang for good. It is repeated when they are back.
 
 The three calls are read-only. They wait in the device's queue like a monitor, and fencing goes first. The first test
 runs a minute after a device was added or changed, and later ones every `fencing-drill-interval`. The nodes take turns,
@@ -37,7 +38,7 @@ from ha.stonith.model.device_test import (
 )
 from ha.stonith.model.execution import FenceAgentResult
 from ha.stonith.model.records import DRILLS, Drills, RecordError, decode, encode
-from ha.stonith.model.sbd import disks_of, uses_sbd
+from ha.stonith.model.sbd import disks_of, sbd_devices, uses_sbd
 from ha.stonith.model.sbd_timeout import ReadSbdMsgwait, short_timeouts
 from ha.stonith.msg import DeviceDrill, DrillCheck, DrillReport, FenceEvent
 
@@ -100,6 +101,8 @@ class DeviceTests:
         """The digest of each device's definition at the time that its test was scheduled."""
         self._unseen: set[tuple[str, str, str]] = set()
         """The (device, definition, member) for which a test has been brought forward."""
+        self._awaiting_disks: set[str] = set()
+        """The devices to test as soon as this node's sbd reads their disks. Any other kind is ignored."""
         self._interval_ms = 0
         self._serial = 0
 
@@ -110,6 +113,8 @@ class DeviceTests:
         try:
             for drill in decode(data, Drills).drills[-MAX_RESULTS:]:
                 self.known[drill.device, drill.node] = drill
+                if drill.node == self._node and not drill.ok:
+                    self._awaiting_disks.add(drill.device)
         except RecordError as error:
             self._outbox.log("warning", f"cannot read the results of earlier fence device tests: {error}")
             return
@@ -154,6 +159,18 @@ class DeviceTests:
             last = self.known.get((name, self._node))
             if name in self._due and last is not None and not last.ok:
                 self._arm(name, min(self._due[name], self._own_turn(RETEST_DELAY_MS)))
+
+    def on_sbd_checked(self) -> None:
+        """Test each device whose disks this node's sbd reads again, so that no failure outlasts their loss."""
+        reports = self._registry.sbd
+        for device in sbd_devices(self._registry.configuration):
+            state, last = reports.state(device, self._node), self.known.get((device.id, self._node))
+            if reports.has_lost(device, self._node) or (state == "missing" and last is not None and not last.ok):
+                self._awaiting_disks.add(device.id)
+            elif state == "running" and device.id in self._awaiting_disks and device.id not in self._running:
+                self._awaiting_disks.remove(device.id)
+                if device.may_run_on(self._node) and (last is not None or device.id in self._due):
+                    self._begin(device.id, "")
 
     def _members_to_see(self, device: Device) -> set[str]:
         """Return the members that detect-power-off waits for, and those whose status failed in the last test.
@@ -252,7 +269,12 @@ class DeviceTests:
         test = RunningTest(device, self._outbox.now, targets, [request_id] if request_id else [])
         test.seen_on = set(self.seen_on(device, self._node)).intersection(targets)
         self._running[name] = test
-        self._call(test, "monitor", "")
+        if self._registry.sbd.has_lost(device, self._node):
+            reason, remedy = f"sbd on {self._node} cannot read the disk", f"repair the disk or its path on {self._node}"
+            test.checks.append(DrillCheck("monitor", False, "", reason, remedy))
+            self._end(test)
+        else:
+            self._call(test, "monitor", "")
 
     def _may_fence(self, device: Device, target: str) -> bool:
         """Return False if the device does not have the target.

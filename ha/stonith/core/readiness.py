@@ -10,7 +10,7 @@ from ha.stonith.core.history import FenceLog
 from ha.stonith.core.registry import Registry
 from ha.stonith.model.device_test import definition
 from ha.stonith.model.plan import fencing_ends_machine, make_plan, sbd_devices_for
-from ha.stonith.model.sbd import remedy
+from ha.stonith.model.sbd import remedy, sbd_devices
 from ha.stonith.msg import DeviceDrill, Finding, NodeFencing
 
 OVERDUE_INTERVALS = 2
@@ -51,6 +51,8 @@ def findings(
             f"fencing is DISARMED for another {left_s} s: a lost node's resources are started nowhere else",
             "ha fencing arm",
         )  # fmt: skip
+    for node in members:
+        yield from _lost_sbd_disks(registry, node)
     if not registry.configuration.devices and not options.watchdog_wait_ms:
         yield Finding("no fence device is configured", "pcs stonith create, or crm configure primitive ... stonith:")
         return
@@ -86,6 +88,20 @@ def _node_findings(registry: Registry, node: str, members: tuple[str, ...]) -> I
                               f"review the location constraints of {name}", node=node, device=name)  # fmt: skip
 
 
+def _lost_sbd_disks(registry: Registry, node: str) -> Iterator[Finding]:
+    """Yield a finding for each device whose disks sbd has lost on this member, or one for disks that no device uses."""
+    if not registry.sbd.lacks_disks(node):
+        return
+    if registry.sbd.has_lease(node):
+        consequence = f"{node} is reset if it stops, loses quorum or, with two_node, is left alone"
+    else:
+        consequence = f"{node} has no lease, and is about to be reset"
+    lost = [device.id for device in sbd_devices(registry.configuration) if registry.sbd.has_lost(device, node)]
+    for name in lost or [""]:
+        what = f"sbd on {node} cannot read {f'the disk of {name}' if name else 'its disks'}: {consequence}"
+        yield Finding(what, f"repair the disk or its path on {node}", node=node, device=name, sbd="running")
+
+
 def _sbd_findings(registry: Registry, node: str) -> Iterator[Finding]:
     for device in sbd_devices_for(registry, node):
         state = registry.sbd.state(device, node)
@@ -101,9 +117,6 @@ def _sbd_findings(registry: Registry, node: str) -> Iterator[Finding]:
             starts = ", and no resources start there" if registry.configuration.options.enabled else ""
             what = f"no sbd daemon on {node} watches the disk of {device.id}: that device cannot fence {node}{starts}"
             yield Finding(what, remedy(device, node), node=node, device=device.id, sbd=state)
-        elif registry.sbd.has_lost(device, node) and registry.sbd.has_lease(node):
-            what = f"sbd on {node} cannot read the disk of {device.id}: {node} is reset if it loses quorum or stops"
-            yield Finding(what, f"repair the disk or its path on {node}", node=node, device=device.id, sbd=state)
         elif state == "unknown":
             what = f"{node} has not reported whether sbd runs there: a fence by {device.id} counts even if it does not"
             advice = f"make sure that sbd runs on {node}; a node reports once it has joined with a release after 0.1.0"

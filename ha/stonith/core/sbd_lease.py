@@ -118,7 +118,7 @@ class SbdLeases:
         wait_ms = sbd_lease.wait_ms(setup, layer)
         if unaware := self._reports.unaware_of(wait_ms):
             return wait_ms, f"the lease is not confirmed by {', '.join(unaware)}; releases before 0.4.0 cannot do that"
-        if layer.has_two_node_rule and len(self._cluster.members) < 2:
+        if not sbd_lease.has_enough_members(len(self._cluster.members), has_two_node_rule=layer.has_two_node_rule):
             return wait_ms, "with two_node, a lease needs both nodes"
         return wait_ms, ""
 
@@ -141,7 +141,7 @@ class SbdLeases:
             )
             self._outbox.log("notice", text)
         until = max(asked_at, now - MAX_AGE_MS) + sbd_lease.lease_ms(setup, layer)
-        self._grant(SbdLease(until=until, grace_ms=sbd_lease.grace_ms(setup)))
+        self._grant(SbdLease(until=until, grace_ms=sbd_lease.grace_ms(setup), name=self._monitor.seen.slot))
 
     def _grant(self, lease: SbdLease) -> None:
         self._lease = lease

@@ -6,7 +6,7 @@ resets the node, at once or when its lease ends. The node's last report before s
 resources are recovered.
 
 The report names the slot that sbd reads. A wrong slot blocks no starts, because another device may fence the node, and
-a fencing that fails is safe.
+a fencing that fails is safe. The lease needs that name too.
 """
 
 from __future__ import annotations
@@ -75,8 +75,9 @@ class SbdMonitor:
         if not devices and not self._is_wanted:
             self._problem = ""
             self._registry.sbd.report_own(
-                watched=(), unwatched=(), blocks_starts=False, lost=(), slot="", slot_failure="", misaddressed=()
-            )
+                watched=(), unwatched=(), blocks_starts=False, lost=(), slot="", slot_failure="", misaddressed=(),
+                lacks_disks=False,
+            )  # fmt: skip
             return
         self._checking, disks = devices, [disks_of(device) for device in devices]
         self._outbox.emit(Execute(NAME, FindSbdWatchers(sum(disks, ()), with_configured=not (disks and all(disks)))))
@@ -92,7 +93,7 @@ class SbdMonitor:
         if isinstance(result, SbdWatchers):
             self._keep(replace(self.seen.updated(result.daemon), boot=self.seen.boot or self._incarnation))
         self._outbox.arm_in(NAME, INTERVAL_MS)
-        if devices and found.daemon.slots:
+        if (devices or self.seen.follows_pacemaker) and found.daemon.slots:
             self._slot_reader.read_if_due(found.daemon, self.seen)
             if not self.seen.slot and not self._slot_reader.failure(self.seen.pid):
                 return  # a report without the slot would let resources start here while any fencing counts
@@ -107,11 +108,13 @@ class SbdMonitor:
         planned = sbd_devices_for(self._registry, self._node)
         needed = [device for device in planned if device not in covered]
         blocks_starts = bool(needed) and self._registry.configuration.options.enabled
+        lacks_disks = self.seen.lacks_disks(found.daemon)
         reports.report_own(
             watched=tuple(device.id for device in watched),
             unwatched=tuple(device.id for device in devices if device not in watched),
             misaddressed=tuple(device.id for device in covered if device not in watched),
             lost=tuple(device.id for device in lost),
+            lacks_disks=lacks_disks,
             blocks_starts=blocks_starts,
             boot=self.seen.boot if devices or self.seen.setup else "",
             slot=slot,
@@ -122,10 +125,12 @@ class SbdMonitor:
                 f"no sbd daemon on this node watches the disk of {needed[0].id}{cause}: that device cannot fence this "
                 f"node, and no resources start here; {remedy(needed[0], self._node)}"
             )
-        elif lost and reports.has_lease(self._node):
-            problem = f"sbd no longer reads the disk of {lost[0].id}: this node is reset as soon as sbd's lease ends"
-        elif lost:
-            problem = f"sbd no longer reads the disk of {lost[0].id}: the watchdog will reset this node"
+        elif lost or lacks_disks:
+            disk = f"the disk of {lost[0].id}" if lost else "its disks"
+            if reports.has_lease(self._node):
+                problem = f"sbd no longer reads {disk}: this node is reset as soon as sbd's lease ends"
+            else:
+                problem = f"sbd no longer reads {disk}: the watchdog will reset this node"
         else:
             problem = self._slot_problem(planned)
         self._log(problem)

@@ -29,6 +29,7 @@ from ha.stonith.model.device import Device
 from ha.stonith.model.records import SBD, KnownSbdReports, RecordError, decode, encode
 from ha.stonith.model.sbd import uses_sbd
 from ha.stonith.model.sbd_coverage import SbdCoverage
+from ha.stonith.model.sbd_lease import has_lease, needs_lease
 from ha.stonith.model.sbd_slot import writes_to
 from ha.stonith.msg import SbdReport, SbdSlot, SbdState, SbdStatus, SelfFencers
 
@@ -98,7 +99,7 @@ class SbdReports(SbdCoverage):
         return {report.node: report.lease_wait_ms for report in self._sorted() if report.lease_wait_ms}
 
     def has_lease(self, node: str) -> bool:
-        return self.lease_wait_ms(node) > 0 and not self._known[node].lease_obstacle
+        return node in self._known and has_lease(self._known[node])
 
     def lease_obstacles(self) -> dict[str, str]:
         """Return for each member whose sbd follows Pacemaker why it gets no lease, or "" if it does."""
@@ -108,6 +109,10 @@ class SbdReports(SbdCoverage):
     def has_lost(self, device: Device, node: str) -> bool:
         """Return True if sbd on this member no longer reads the device's disks."""
         return node in self._members and node in self._known and device.id in self._known[node].lost
+
+    def lacks_disks(self, node: str) -> bool:
+        """Return True if sbd resets this member unless it has a lease."""
+        return node in self._members and node in self._known and needs_lease(self._known[node])
 
     def unaware_of(self, wait_ms: int) -> list[str]:
         """Return the nodes that might fence this one without this wait.

@@ -60,6 +60,11 @@ class SeenWatchers(Struct, frozen=True):
             follows_pacemaker=known.follows_pacemaker or daemon.follows_pacemaker,
         )  # fmt: skip
 
+    def lacks_disks(self, daemon: Daemon) -> bool:
+        """Return True if an sbd that follows Pacemaker has lost so many disks that only a lease prevents a reset."""
+        is_following = self.follows_pacemaker and daemon.feeding == "on disks or cluster"
+        return is_following and self.watchers > 0 and daemon.watchers < disks_needed(self.watchers)
+
     def reset_is_due(self, found: SbdWatchers, device: Device) -> bool:
         """Return True if sbd has watched the device's disks and no longer feeds the watchdog without a lease.
 

@@ -8,9 +8,12 @@ sbd-inquisitor.c.
 
 from __future__ import annotations
 
+from collections.abc import Collection
+
 from msgspec import Struct
 
 from ha.ccm.msg import LayerSettings
+from ha.stonith.msg import SbdReport
 
 MIN_LEASE_MS = 3_000
 """A lease is renewed every second, and must outlast a renewal that is late."""
@@ -76,3 +79,30 @@ def obstacle(setup: SbdSetup, layer: LayerSettings, *, ignores_quorum: bool) -> 
     if ignores_quorum and not layer.has_two_node_rule:
         return "no-quorum-policy is ignore, and a partition without quorum could not fence a node that has a lease"
     return ""
+
+
+def has_lease(report: SbdReport) -> bool:
+    return report.lease_wait_ms > 0 and not report.lease_obstacle
+
+
+def needs_lease(report: SbdReport) -> bool:
+    """Return True if sbd resets the node unless it has a lease. Releases before 0.5.0 report only `lost`."""
+    return report.lacks_disks or bool(report.lost)
+
+
+def has_enough_members(count: int, *, has_two_node_rule: bool) -> bool:
+    """Return True if so many members may have leases, provided that they have quorum."""
+    return count >= 2 or not has_two_node_rule
+
+
+def reset_without(
+    dependent: Collection[str], remaining: Collection[str], *, has_two_node_rule: bool, has_quorum: bool
+) -> list[str]:
+    """Return those of the nodes that depend on their lease which sbd resets once only `remaining` are members."""
+    keep_leases = has_quorum and has_enough_members(len(remaining), has_two_node_rule=has_two_node_rule)
+    return sorted(node for node in dependent if node not in remaining or not keep_leases)
+
+
+def describe_reset(nodes: Collection[str], cause: str) -> str:
+    """Return the sentence for a `cause`, such as "the stop of n1", that ends the leases of these nodes."""
+    return f"{cause} gets {', '.join(nodes)} reset, because sbd cannot read its disks there and loses its lease"

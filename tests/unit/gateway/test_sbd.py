@@ -40,6 +40,13 @@ def test_sbd_gets_a_cib_of_its_own_that_expires_within_the_grace(world):
     assert world.to_cib == []
 
 
+@pytest.mark.parametrize(("name", "shown"), [("n2.example.org", "n2.example.org"), ("n\x01", r"n\x01")])
+def test_the_cib_has_the_name_that_sbd_looks_for(world, name, shown):
+    world.give(Received(STONITHD, SbdLease(until=7_000, name=name)))
+    reply = watcher(world).ask(QUERY.format(""))
+    assert reply.xpath(".//@uname") == [shown, shown]
+
+
 def test_sbd_is_not_notified_of_changes(world):
     cib = watcher(world)
     add_resource(world, "new")

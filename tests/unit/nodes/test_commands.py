@@ -192,7 +192,10 @@ def test_nodes_that_were_added_later_find_each_other_without_the_first(machines)
 def test_a_removed_node_is_saved_and_emptied_and_can_be_added_again(machines):
     world = machines(3).create()
     world.obstacles["absence"].append("web can run only on n3")
-    world.removal("n3", force=True).run(print)
+    world.obstacles["resets"].append("n3 is reset")
+    removal = world.removal("n3", force=True)
+    assert removal.risks() == ["n3 is reset"]
+    removal.run(print)
     assert not world["n3"].root.ha_cf.exists() and len(list((world.folder / "backups").iterdir())) == 1
     world["n3"].write("/etc/ha.d/nodeinfo", "n3\n")
     world.addition("n3=192.0.2.3").run(print)

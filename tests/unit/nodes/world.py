@@ -301,6 +301,9 @@ class World:
     def absence_obstacles(self, name):
         return self.obstacles["absence"]
 
+    def stop_warnings(self, name):
+        return self.obstacles.get("resets", [])
+
     def findings(self, name):
         self.step()
         return self.obstacles["drill"]

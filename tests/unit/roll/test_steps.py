@@ -13,6 +13,7 @@ from ha.admin.roll.run import Roll
 from ha.admin.roll.steps import PROMOTION_GRACE_S, Steps
 from ha.client.errors import ClientError
 from ha.client.problems import error
+from ha.client.rehearsal.stop_resets import Resets
 from ha.client.source.roll_record import NodeProgress, Record, newest_record
 from tests.unit.roll.world import BOOT_S, Killed, World
 
@@ -170,6 +171,34 @@ def test_a_node_that_does_not_return_stops_the_roll(method, result, message):
     with pytest.raises(ClientError, match=f"stopped at n2: after 60 s, .*{message}"):
         world.roll(REBOOT)
     assert (world.did("command"), world.did("start"), world.standby) == (["n2"], [], {"n2"})
+
+
+def test_a_node_stays_in_the_cluster_while_its_reboot_is_inhibited():
+    world = World()
+    world.inhibited_until["n2"] = 100
+    with pytest.raises(ClientError, match="after 60 s, the reboot of n2 is inhibited by backup"):
+        world.roll(REBOOT)
+    assert world.did("stop") == []
+    assert world.roll(REBOOT) and world.did("command") == world.did("reboot") == ORDER
+
+
+def test_a_roll_warns_of_the_reset_of_a_node_that_it_reboots():
+    world = World()
+    world.resets["n3"] = Resets("n3 is reset")
+    assert Roll(world, world, world, world).plan(REBOOT).warnings == ("n3 is reset",)
+    assert world.roll(REBOOT)
+
+
+@pytest.mark.parametrize("is_known_before", [True, False])
+def test_no_node_is_rebooted_if_that_gets_another_reset(is_known_before):
+    world = World()
+    world.on_command = lambda node: world.resets.update(n2=Resets("n1 is reset", ("n1",)))
+    if is_known_before:
+        world.on_command("n2")
+    with pytest.raises(ClientError, match="n1 is reset"):
+        world.roll(REBOOT)
+    assert (world.did("stop"), world.did("command")) == ([], [] if is_known_before else ["n2"])
+    assert world.roll(replace(REBOOT, reboot=False))
 
 
 def test_an_abandoned_roll_names_its_standby_and_the_next_takes_all_nodes():

@@ -11,6 +11,7 @@ from ha.cib.language.scores import INFINITY
 from ha.client.errors import ClientError
 from ha.client.problems import error, warning
 from ha.client.rehearsal.absence import Absence
+from ha.client.rehearsal.stop_resets import Resets
 
 BOOT_S = 5
 
@@ -27,7 +28,7 @@ class World:
         self.state = {"record": None, "now": 0.0, "changes_left": -1}
         self.standby, self.stopped, self.up_at = set(), set(), dict.fromkeys(names, 0.0)
         self.boots, self.log, self.troubles, self.obstacles, self.needed = Counter(), [], [], {}, set()
-        self.unknown_promotions = {}
+        self.unknown_promotions, self.resets, self.inhibited_until = {}, {}, {}
         self.on_command = lambda node: None
         self.lag = Counter()
         self.sentence = str
@@ -90,6 +91,9 @@ class World:
 
     def disk_warnings(self, names):
         return []
+
+    def resets_by_stop(self, node):
+        return self.resets.get(node, Resets())
 
     def rehearse(self, names):
         return {
@@ -179,6 +183,9 @@ class World:
         if self.monotonic() < self.up_at[node]:
             raise ClientError(69, f"no route to {node}")
         return str(self.boots[node])
+
+    def reboot_inhibitors(self, node):
+        return ["backup (pid 7): nightly"] if self.monotonic() < self.inhibited_until.get(node, 0) else []
 
     def is_booting(self, node):
         return False

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from ha.ccm.msg import LayerSettings
 from ha.lib.machine import Local, Lost, Received, Remote
 from ha.stonith.model.sbd_lease import SbdSetup, wait_ms
-from ha.stonith.msg import GetFencingStatus, SbdLease, SelfFencers, WantSbdLease
+from ha.stonith.msg import DrillDevices, GetFencingStatus, SbdLease, SelfFencers, WantSbdLease
 from tests.unit.stonith.test_sbd import DISK, EITHER, sbd
 from tests.unit.stonith.world import POWER, World
 
@@ -215,3 +215,29 @@ def test_another_kind_of_device_does_not_wait():
     world.nodes["n1"].fences("n3")
     world.advance(1_000)
     assert [each.ok for each in world.nodes["n1"].fenced()] == [True]
+
+
+@pytest.mark.parametrize("resources", [DISK, POWER], ids=["fence_sbd", "another device"])
+def test_the_lease_has_the_name_of_the_slot_that_sbd_reads(resources):
+    world = World(resources)
+    world.nodes["n2"].sbd_slot, world.nodes["n3"].sbd_slot = OSError("no slot"), "N3.example.org"
+    cluster(world=world)
+    leases = [[each for each in node.replies if isinstance(each, SbdLease)] for node in world.nodes.values()]
+    assert [each[-1].name for each in leases] == ["n1", "", "N3.example.org"]
+
+
+@pytest.mark.parametrize("restarts", [False, True], ids=["same stonithd", "new stonithd"])
+def test_a_device_test_calls_no_agent_without_the_disk_and_is_repeated_when_that_returns(restarts):
+    world = cluster()
+    node = world.nodes["n3"]
+    node.sbd = WITHOUT_DISK
+    world.advance(2_000)
+    node.program(DrillDevices(request_id="d"))
+    world.advance(5_000)
+    assert {each.node: each.ok for each in status(world).drills} == {"n1": True, "n2": True, "n3": False}
+    assert {call.node for call in world.calls} == {"n1", "n2"}
+    node.sbd = WITH_DISK
+    if restarts:
+        world.restart("n3")
+    world.advance(5_000)
+    assert status(world).findings == []

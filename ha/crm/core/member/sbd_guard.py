@@ -3,15 +3,18 @@
 
 The node sets a transient attribute, so the scheduler places resources elsewhere. The attribute can be late after a
 join or a configuration change, so the DC also refuses a start until it has the node's report.
+
+The same reports show which nodes a stop would get reset. That is logged, because `systemctl stop` prints nothing.
 """
 
 from __future__ import annotations
 
-from collections.abc import Set
+from collections.abc import Collection, Set
 
 from ha.attrd.msg import UpdateAttribute
 from ha.crm.core.member.context import Context
 from ha.pe.model.cluster import SBD_ATTRIBUTE, SBD_MISSING
+from ha.stonith.model.sbd_lease import describe_reset, has_lease, needs_lease, reset_without
 from ha.stonith.msg import SbdReport, SbdStatus
 
 
@@ -35,6 +38,18 @@ class SbdGuard:
             value = SBD_MISSING if own.blocks_starts else None
             update = UpdateAttribute(request_id=self._context.new_request_id(), name=SBD_ATTRIBUTE, value=value)
             self._context.send_to_worker("attrd", update)
+
+    def warn_before_stop(self, members: Collection[str]) -> None:
+        """Log the members that sbd resets when this node has left."""
+        node, two_node = self._context.node, self._context.settings.has_two_node_rule
+        reports = (self._reports[name] for name in members if name in self._reports)
+        dependent = [each.node for each in reports if needs_lease(each) and has_lease(each)]
+        remaining = [name for name in members if name != node]
+        certain = reset_without(dependent, remaining, has_two_node_rule=two_node, has_quorum=True)
+        if certain:
+            self._context.log("error", describe_reset(certain, f"the stop of {node}"))
+        if others := sorted(set(dependent) - set(certain)):
+            self._context.log("warning", describe_reset(others, f"if the stop of {node} costs quorum, it"))
 
     def objection(self, node: str, devices: Set[str]) -> str:
         """Return why no resource may start on the node, or "" if sbd runs there or is not needed.

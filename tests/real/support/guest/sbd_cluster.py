@@ -70,6 +70,8 @@ class Setup:
     clock: tuple[str, ...] = machine.SLOW_CLOCK
     is_switched: bool = False
     """Heartbeat runs from the start, as on adopted nodes after a reboot. That takes minutes less than an adoption."""
+    domain: str = ""
+    """Makes the host names, and so sbd's names, longer than the nodes' names."""
 
     @property
     def has_disk(self) -> bool:
@@ -115,8 +117,10 @@ def _write_files(setup: Setup) -> str:
         for number, node in enumerate(setup.nodes, 1)
     )
     disk = [f"SBD_DEVICE={shared_disk.PATH}"] if setup.has_disk else []
+    rename = f"hostname >/etc/ha.d/nodeinfo; hostname $(hostname).{setup.domain}" if setup.domain else ""
     return f"""\
 set -e
+{rename}
 cat >/etc/corosync/corosync.conf <<END
 totem {{\nversion: 2\ncluster_name: shop\ntoken: {setup.token_ms}\n}}
 nodelist {{\n{nodes}}}
@@ -129,8 +133,10 @@ printf '%s\\n' SBD_WATCHDOG_TIMEOUT={setup.watchdog_s} {" ".join([*disk, *setup.
 def _configure(setup: Setup) -> str:
     if setup.agent:
         name, value = ("devices", shared_disk.PATH) if setup.has_disk else ("pcmk_host_list", " ".join(setup.nodes))
+        slots = ";".join(f"{node}:{node}.{setup.domain}" for node in setup.nodes)
+        mapping = f'<nvpair id="fence-2" name="pcmk_host_map" value="{slots}"/>' if setup.domain else ""
         fencing = f"""<resources><primitive id="fence" class="stonith" type="{setup.agent}">
-<instance_attributes id="fence-a"><nvpair id="fence-1" name="{name}" value="{value}"/></instance_attributes>
+<instance_attributes id="fence-a"><nvpair id="fence-1" name="{name}" value="{value}"/>{mapping}</instance_attributes>
 </primitive>"""
     else:
         fencing = f"""<crm_config><cluster_property_set id="cib-bootstrap-options">

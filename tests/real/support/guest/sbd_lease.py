@@ -112,10 +112,12 @@ class Cluster:
         return float(self.run(self.others[0], "cat /proc/uptime").split()[0])
 
 
-def saved_cluster(folder: Path, nodes: tuple[str, ...], setting: str, *, is_adopted: bool) -> Resume:
+def saved_cluster(folder: Path, nodes: tuple[str, ...], setting: str, *, is_adopted: bool, domain: str = "") -> Resume:
     """Start a cluster, and save it once each sbd has its lease. Fails if an adoption disturbs sbd or the service."""
     system = debian.with_sbd(folder)
-    setup = Setup(nodes, TOKEN_MS, WATCHDOG_S, "fence_sbd", (setting,), CLOCK, is_switched=not is_adopted)
+    setup = Setup(
+        nodes, TOKEN_MS, WATCHDOG_S, "fence_sbd", (setting,), CLOCK, is_switched=not is_adopted, domain=domain
+    )
     with sbd_cluster.on_corosync(folder, system, setup) as guests:
         with undisturbed(guests):
             if is_adopted:
