@@ -22,6 +22,9 @@ CARRIERS = "#carriers"
 """Its value is such as "eth0/up/eth0,192.0.2.100 /missing/2001:db8::1": an interface, a state and the targets."""
 LINK_FAILURE = "#link-failure-"
 """With a resource's id, the transient attribute that has its LinkFailure on that node."""
+ENDED_FAILURE = "ha_ended_failure"
+"""The meta-attribute of a clear_failcount that keeps the counts, and only deletes the failure with this transition key.
+"""
 MAX_TARGETS = 800
 """So many fit into one attribute, however long their names are."""
 
