@@ -515,7 +515,7 @@ _WORKER_TO_MEMBER: dict[tuple[str, type], Callable[[Member, Any], None]] = {
     ("stonithd", WithdrawalStored): lambda member, m: member.lease.on_withdrawal_stored(m),
     ("rmd", WatchdogArmed): Member.on_watchdog,
     ("rmd", LeaseKept): lambda member, m: member.lease.on_stored(),
-    ("rmd", LeaveCluster): lambda member, m: member.shutdown.on_request(member.configuration.current),
+    ("rmd", LeaveCluster): Member.on_leave_request,
 }
 
 _WORKER_TO_DC: dict[tuple[str, type], Callable[[Dc, Any], None]] = {

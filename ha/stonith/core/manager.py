@@ -541,6 +541,7 @@ class FenceManager:
                 self._executor.on_job_ended(name, outcome)
             case "sbd", (SbdWatchers() | OSError()):
                 self._sbd_monitor.on_result(outcome)
+                self._device_tests.on_sbd_checked()
                 self._sbd_leases.resume()
             case "slot", (str() | OSError()):
                 self._sbd_monitor.on_slot_name(outcome)

@@ -50,7 +50,7 @@ from ha.crm.model import stalls
 from ha.crm.msg import JoinAck, Leave, Order, SetAlerts, Stall
 from ha.heartbeat.msg import ModuleStatus, Nodes
 from ha.lrm.msg import GetHistory, History, OperationResult
-from ha.rmd.msg import WatchdogArmed
+from ha.rmd.msg import LeaveCluster, WatchdogArmed
 
 
 class Member:
@@ -176,6 +176,11 @@ class Member:
     def _publish_attributes(self) -> None:
         self.join.publish_feature_set()
         self.sbd.publish()
+
+    def on_leave_request(self, _request: LeaveCluster) -> None:
+        if not self.shutdown.is_requested:
+            self.sbd.warn_before_stop(self.membership.members)
+        self.shutdown.on_request(self.configuration.current)
 
     def on_peer_status(self, message: ModuleStatus) -> None:
         if message.module != "crmd" or message.node == self.context.node:
