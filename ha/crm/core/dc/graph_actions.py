@@ -6,6 +6,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ha.cib.language.history import LOWERS_TO, NOT_INSTALLED, OF_INTERVAL, OF_OPERATION, OK
+from ha.cib.language.required_links import ENDED_FAILURE
 from ha.crm.core.dc.dispatcher import Dispatcher
 from ha.crm.core.dc.fenced_peer import FencedPeer
 from ha.crm.core.dc.fencing import Fencing
@@ -106,6 +107,9 @@ class GraphActions:
             self._allow_shutdown(request)
         elif request.task == "clear_failcount" and LOWERS_TO in request.meta:
             self._lift_check_ban(request)
+        elif request.task == "clear_failcount" and ENDED_FAILURE in request.meta:
+            self._history.clear_failure(request.node, request.resource["id"], only=request.meta[ENDED_FAILURE])
+            self._transition.finish_action(request, True)
         elif request.task == "clear_failcount":
             self._fail_counts.clear(request.resource.get("id", ""), request.node)
             self._history.clear_failure(request.node, request.resource.get("id", ""))

@@ -242,14 +242,14 @@ class HistoryRecorder:
         self._copy.drop_operation(node, resource_id, resource_id + LAST_FAILURE)
         self._copy.set_unverified(node, resource_id, self._copy.nodes[node].is_remote)
 
-    def clear_failure(self, node: str, resource_id: str) -> None:
-        """Delete an expired failure.
+    def clear_failure(self, node: str, resource_id: str, only: str = "") -> None:
+        """Delete an expired failure. With `only`, it must have that transition key.
 
         A monitor that is still failing does not report again. Its entry is deleted too, so the scheduler restarts it.
         """
         record = self._copy.find(node, resource_id)
         failure = record.operations.get(resource_id + LAST_FAILURE) if record is not None else None
-        if record is None or failure is None:
+        if record is None or failure is None or only not in ("", failure.get("transition-key")):
             return
         success = record.operations.get(failure.get("operation_key", ""))
         if success is not None and (call_id(success), changed_s(success)) <= (call_id(failure), changed_s(failure)):
