@@ -96,6 +96,8 @@ class LinkFailures:
         """Judge the recent failures, and end those whose link is back. Call it after every event."""
         self._load()
         is_changed = self._read_interfaces()
+        if is_changed:
+            self._forget_unwanted()
         if is_changed or self._suspects:
             self._judge_suspects()
             self._end_waiting()
@@ -140,16 +142,19 @@ class LinkFailures:
             self._waiting.add(name)
             self._publish(name, failure._replace(counts=counts))
 
+    def _forget_unwanted(self) -> None:
+        """Drop the failures whose link no resource requires any more. One that has not ended then counts for good."""
+        wanted = set((self._table.value(WANTED) or "").split())
+        for name in [name for name, failure in self._explained.items() if failure.target not in wanted]:
+            self._waiting.discard(name)
+            del self._explained[name]
+            self._set(LINK_FAILURE + name, None)
+
     def _end_waiting(self) -> None:
-        wanted = (self._table.value(WANTED) or "").split() if self._waiting else ()
         for name in sorted(self._waiting):
             failure = self._explained[name]
             present = next(self._readings_since(self._context.now, failure.target), None)
-            if failure.target not in wanted:  # the configuration has changed, so the failure is an ordinary one
-                self._waiting.remove(name)
-                del self._explained[name]
-                self._set(LINK_FAILURE + name, None)
-            elif present is not None and self._is_usable(failure, present):
+            if present is not None and self._is_usable(failure, present):
                 self._end(name, failure)
 
     def _end(self, name: str, failure: LinkFailure) -> None:

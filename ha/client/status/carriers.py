@@ -11,6 +11,7 @@ from ha.client.problems import Problem, not_checked, warning
 from ha.client.status.model import Finding
 from ha.config.name_lists import listed
 from ha.pe.core.placement.required_links import link_on, needs_link_now
+from ha.pe.core.status.failcounts import history_name
 from ha.pe.model.cluster import Cluster, Node, Resource
 from ha.pe.possible_nodes import possible_nodes
 from ha.pe.view import disabled, is_there, primitives
@@ -41,7 +42,7 @@ def remedy_for_link(resource: Resource | None, nodes: Collection[Node]) -> str:
     """Return the remedy for a resource's failures on these nodes if a missing link explains them all, or else ""."""
     if resource is None:
         return ""
-    name = LINK_FAILURE + (resource.id if resource.unique else resource.xml_id)
+    name = LINK_FAILURE + history_name(resource)
     failures = (read_link_failure(node.attributes.get(name)) for node in nodes)
     targets = [each.target for each in failures if each is not None and not each.has_ended]
     if len(targets) < len(nodes):

@@ -35,6 +35,7 @@ from ha.pe.core.status.failcounts import (
     fail_count,
     has_fail_counts,
     history_entries,
+    history_name,
     threshold_reached,
 )
 from ha.pe.model.action import OnFail
@@ -87,9 +88,9 @@ def planned_retries(cluster: Cluster) -> list[Retry]:
     needed: dict[str, tuple[Resource, list[Node]]] = {}
     for part in primitives(cluster.resources):
         if part.assigned is None and _is_wanted(part):
-            needed[_history_name(part)] = part, nodes
+            needed[history_name(part)] = part, nodes
         elif part.xml_id in refuges and _is_wanted(part):
-            needed.setdefault(_history_name(part), (part, refuges[part.xml_id]))
+            needed.setdefault(history_name(part), (part, refuges[part.xml_id]))
     return [retry for part, candidates in needed.values() for retry in _retries_of(part, candidates)]
 
 
@@ -107,7 +108,7 @@ def check_ban(resource: Resource, node: Node) -> CheckBan | None:
     """Return the primitive's check ban on a node, or None if it is not banned there or has a ban that must stay."""
     if TRIAL in resource.meta or threshold_reached(resource, node) is None:
         return None
-    name = _history_name(resource)
+    name = history_name(resource)
     entries = history_entries(resource, node, name)
     failure = next((each for each in entries if each.get("id") == name + LAST_FAILURE), None)
     if failure is None or not (in_a_row := failed_checks(failure)):
@@ -145,7 +146,7 @@ def _retries_of(resource: Resource, nodes: list[Node]) -> Iterator[Retry]:
 
 def _served_until_s(resource: Resource, node: Node) -> int:
     """Return the Unix time of the last failure of a monitor on the node, which follows a passed check, or else 0."""
-    prefix = f"last-failure-{_history_name(resource)}#monitor_"
+    prefix = f"last-failure-{history_name(resource)}#monitor_"
     return max((integer(value) or 0 for name, value in node.attributes.items() if name.startswith(prefix)), default=0)
 
 
@@ -180,7 +181,3 @@ def _is_serving(instance: Resource) -> bool:
 
 def _is_wanted(resource: Resource) -> bool:
     return resource.managed and not resource.removed and not is_disabled(resource)
-
-
-def _history_name(resource: Resource) -> str:
-    return resource.id if resource.unique else resource.xml_id

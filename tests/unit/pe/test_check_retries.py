@@ -37,9 +37,7 @@ def beside_app(resources, constraints, banned=NODES, more=None):
     ("web", WEB + APP), ("g", f'<group id="g">{WEB}{primitive("last")}</group>{APP}'),
 ])  # fmt: skip
 @pytest.mark.parametrize(("score", "disturbing"), [("500", "n2 n3"), ("-INFINITY", "n1"), ("-500", "n1"), ("50", "")])
-def test_a_try_that_moves_a_running_resource_is_made_only_if_no_other_is_possible(
-    primary, resources, score, disturbing
-):
+def test_a_try_that_moves_a_running_resource_is_left_out_while_another_does_not(primary, resources, score, disturbing):
     constraint = f'<rsc_colocation id="c" rsc="app" with-rsc="{primary}" score="{score}"/>'
     tries = {node: plan(beside_app(resources, constraint, set(NODES) - {node})).executed() for node in NODES}
     assert [node for node, actions in tries.items() if "app_stop_0@n1" in actions] == disturbing.split()

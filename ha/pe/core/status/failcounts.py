@@ -23,6 +23,11 @@ def base_name(id: str) -> str:
     return name if colon and number.isdecimal() else id
 
 
+def history_name(resource: Resource) -> str:
+    """Return the id under which nodes record a primitive. The instances of an anonymous clone share one."""
+    return resource.id if resource.unique else resource.xml_id
+
+
 def _failure_attributes(node: Node) -> dict[str, list[tuple[str, str, str]]]:
     """Return the node's `failure_attributes`, which are indexed on first use."""
     if node.failure_attributes is None:
