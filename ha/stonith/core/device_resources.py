@@ -3,6 +3,9 @@
 
 Starting a device on a node makes that node monitor it, and be the first to use it. Every node that the device's
 location constraints allow may use it for fencing.
+
+While this node's sbd has lost a device's disks, the device's start and monitor succeed without a call. The status
+reports that loss until it ends. A call could hang for good, and a failed start would ban the device beyond the loss.
 """
 
 from __future__ import annotations
@@ -57,7 +60,12 @@ class DeviceResources:
             return
         device = Device(message.device, message.agent, message.parameters)
 
+        def has_lost_disks() -> bool:
+            return self._registry.sbd.has_lost(device, self._node)
+
         def on_end(result: FenceAgentResult) -> None:
+            if has_lost_disks():
+                result = FenceAgentResult(ok=True, fate="done")
             rc = OK if result.ok else NOT_INSTALLED if result.fate == "not installed" else GENERIC_ERROR
             if register and result.ok:
                 self._started.set_started(message.device, True)
@@ -68,6 +76,7 @@ class DeviceResources:
             kind="monitor", key=message.request_id, device=device, action="monitor", target="",
             timeout_ms=device.timeout_ms("monitor", max(1, message.timeout_ms)),
             requester=self._node, on_end=on_end, priority=Priority.OPERATION,
+            skip_reason=lambda: "sbd has lost the disks" if has_lost_disks() else "",
         )  # fmt: skip
         self._executor.submit(task)
 

@@ -9,9 +9,9 @@ from msgspec.structs import replace
 from ha.ccm.msg import LayerSettings
 from ha.lib.machine import Local, Lost, Received, Remote
 from ha.stonith.model.sbd_lease import SbdSetup, wait_ms
-from ha.stonith.msg import DrillDevices, GetFencingStatus, SbdLease, SelfFencers, WantSbdLease
+from ha.stonith.msg import DeviceOperation, DrillDevices, GetFencingStatus, SbdLease, SelfFencers, WantSbdLease
 from tests.unit.stonith.test_sbd import DISK, EITHER, sbd
-from tests.unit.stonith.world import POWER, World
+from tests.unit.stonith.world import LRMD, POWER, World
 
 LAYER = LayerSettings(
     layer="corosync", cluster="c", node_ids={}, deadtime_ms=8_000, has_tie_breaker=False, tie_breaker_wait_ms=0
@@ -241,3 +241,18 @@ def test_a_device_test_calls_no_agent_without_the_disk_and_is_repeated_when_that
         world.restart("n3")
     world.advance(5_000)
     assert status(world).findings == []
+
+
+def test_the_loss_of_the_disk_leaves_no_failure_of_the_device_behind():
+    world = cluster()
+    node = world.nodes["n3"]
+    node.sbd = WITHOUT_DISK
+    world.advance(2_000)
+    request = DeviceOperation(request_id="a", device="disk", agent="fence_sbd", operation="start", timeout_ms=20_000)
+    node.give(Received(LRMD, request))
+    node.give(Received(LRMD, replace(request, request_id="b", operation="monitor")))
+    assert ([each.rc for each in node.lrmd], world.calls) == ([0, 0], [])
+    node.sbd = WITH_DISK
+    world.advance(2_000)
+    node.give(Received(LRMD, replace(request, request_id="c", operation="monitor")))
+    assert len(node.lrmd) == 2, "the agent is awaited"
