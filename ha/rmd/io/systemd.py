@@ -25,6 +25,10 @@ class Systemd:
     def present(self) -> bool:
         return bool(self._address)
 
+    @property
+    def watchdog_interval_ms(self) -> int:
+        return self.watchdog_ms // 2
+
     def tell(self, *lines: str) -> bool:
         """Send a notification. Return False if systemd is absent, or if its queue is full."""
         if not self._address:
@@ -46,6 +50,6 @@ class Systemd:
     def stopping(self) -> None:
         self.tell("STOPPING=1")
 
-    def watchdog(self, timeout_ms: int) -> bool:
-        """Send a ping, and make `timeout_ms` the time until the next one, in place of WatchdogSec."""
-        return self.tell("WATCHDOG=1", f"WATCHDOG_USEC={timeout_ms * 1000}")
+    def watchdog(self, timeout_ms: int | None = None) -> bool:
+        """Send a ping. `timeout_ms` is the time allowed until the next one, in place of WatchdogSec."""
+        return self.tell("WATCHDOG=1", *([] if timeout_ms is None else [f"WATCHDOG_USEC={timeout_ms * 1000}"]))
