@@ -35,6 +35,7 @@ def main(root: Root) -> int:
         "deadtime_ms": ha_cf.deadtime_ms,
         "initdead_ms": ha_cf.initdead_ms,
         "has_tie_breaker": ha_cf.has_tie_breaker,
+        "has_ping_tie_breaker": ha_cf.tie_breaker is not None and ha_cf.tie_breaker.kind == "ping",
         "tie_breaker_wait_ms": ha_cf.tie_breaker_wait_ms,
         "least_deadtime_ms": ha_cf.times.least_deadtime_ms,
         "start_state": state_at_start(),

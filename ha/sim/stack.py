@@ -148,12 +148,17 @@ def _ccm(setup: Setup) -> Machine:
     )  # fmt: skip
 
 
+def _stonithd(setup: Setup) -> Machine:
+    return ha.stonith.core.manager.build(node=setup.node, has_tie_breaker=settings(setup).has_tie_breaker)
+
+
 def _crmd(setup: Setup) -> Machine:
     times = settings(setup)
     return ha.crm.core.building.build(
         node=setup.node, nodes=times.nodes, deadtime_ms=times.deadtime_ms, initdead_ms=times.initdead_ms,
         feature_set=OLDER_FEATURE_SET if setup.options.get("older") == setup.node else FEATURE_SET,
         has_tie_breaker=times.has_tie_breaker, tie_breaker_wait_ms=times.tie_breaker_wait_ms,
+        has_ping_tie_breaker=setup.options.get("tie_breaker") == "ping",
         least_deadtime_ms=times.times.least_deadtime_ms,
     )  # fmt: skip
 
@@ -208,7 +213,7 @@ def production(options: dict[str, str]) -> Stack:
         return Stack((*layer, WorkerKind("attrd", lambda setup: Listener())), register.SERVICES)
     above = (
         WorkerKind("cib", lambda setup: ha.cib.core.machine.build(node=setup.node)),
-        WorkerKind("stonithd", lambda setup: ha.stonith.core.manager.build(node=setup.node)),
+        WorkerKind("stonithd", _stonithd),
         WorkerKind("lrmd", lambda setup: ha.lrm.core.building.build(node=setup.node)),
         WorkerKind("attrd", lambda setup: ha.attrd.core.attrd.build(node=setup.node, boot_id=setup.boot_id)),
         WorkerKind("crmd", _crmd),

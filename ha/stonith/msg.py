@@ -279,7 +279,9 @@ class SelfFencingOption(Message, frozen=True, kw_only=True):
     wait_ms: int
     """A lost node counts as reset after this time. -1 means twice its watchdog's timeout, and 0 never."""
     in_force: bool = False
-    """At least one node is known to have an active watchdog."""
+    """At least one node is known to have an active watchdog, or the votes alone keep this one from having a lease."""
+    why_no_lease: str | None = ""
+    """Why no peer can rely on this node's watchdog, or "" if one can. None until stonithd knows the votes."""
     panics: bool = False
     """fence-reaction is panic. The message is then sent also without stonith-watchdog-timeout."""
 

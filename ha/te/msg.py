@@ -64,6 +64,10 @@ class RequestAction(Message, frozen=True, kw_only=True):
     meta: dict[str, str] = {}
     node_is_probed: bool = False
     """The graph has a probe on `node`, so it was computed without knowing everything that runs there."""
+    leaving_nodes: tuple[str, ...] = ()
+    """For a shutdown: all nodes that the graph shuts down."""
+    busy_nodes: tuple[str, ...] = ()
+    """For a shutdown: the cluster nodes that the graph fences, or on which it changes the role of a resource."""
     target_attributes: dict[str, str] | None = None
     """For a migrate_to: the attributes of its migrate_from. Rules may give the resource other parameters on the target.
     """

@@ -257,13 +257,6 @@ def test_a_node_whose_peer_can_take_over_stops(lines, options):
     assert pair.cib("n2").get("have-quorum") == "0"
 
 
-def test_a_node_with_a_watchdog_lease_stops_although_it_has_a_power_switch():
-    lines = ["property stonith-watchdog-timeout=30s", "fencing_topology n2: switch"]
-    pair = Pair(SWITCH, *lines, *service("a", "n2"), watchdog="10000")
-    pair.split()
-    assert pair.calls == ["stop a n2"]
-
-
 @pytest.mark.parametrize("fencing", [SWITCH, NO_FENCING])
 def test_the_loser_of_a_tie_breaker_stops(fencing):
     pair = Pair(fencing, *service("a", "n2"), tie_breaker="register")

@@ -120,7 +120,7 @@ def _fencing(root: Root, name: str, cib: Element, cluster: Cluster, *, is_pair: 
     metadata = fence_agents(root, fencing)
     yield from outages.of_fence_agents(fencing.devices.values(), metadata)
     if is_pair and cluster.fencing_enabled:
-        yield from outages.of_survivor(name, cluster, Fencer(cib, cluster.now, metadata=metadata))
+        yield from outages.of_survivor(name, cluster, Fencer(cib, cluster.now, metadata=metadata, is_pair=True))
 
 
 def _shutdown(root: Root, cluster: Cluster) -> Iterator[Concern]:

@@ -50,13 +50,13 @@ def of_cluster(cib: Element, cluster: Cluster, membership: Membership | None) ->
 
 def of_survivor(name: str, cluster: Cluster, fencer: Fencer) -> Iterator[Concern]:
     """Yield a finding if this node of a pair with fencing stops its resources when it cannot fence its peer."""
-    is_kept_by_policy = cluster.options.no_quorum_policy in ("freeze", "ignore") and not fencer.watchdog_wait_ms
+    is_kept_by_policy = cluster.options.no_quorum_policy in ("freeze", "ignore")
     if not (is_kept_by_policy or fencer.ends_machine(name)):
         remedy = "add a quorum device, or fence only with devices that switch the power"
         yield difference(
-            "quorum-of-two", "this node can be fenced through storage, the network, sbd or a watchdog, so it stops "
+            "quorum-of-two", "this node can be fenced through storage, the network or sbd, so it stops "
             "its resources if it loses its peer and the first attempt to fence that fails. Pacemaker keeps them",
-            remedy if fencer.watchdog_wait_ms else f"{remedy}. With no-quorum-policy=freeze it keeps them, as before",
+            f"{remedy}. With no-quorum-policy=freeze it keeps them, as before",
         )  # fmt: skip
 
 

@@ -7,7 +7,7 @@ each of its devices has such a node on which it is not known to fail (`device_ev
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 
 from lxml import etree
 from lxml.etree import _Element as Element
@@ -25,6 +25,7 @@ from ha.stonith.model.fence_devices import NO_REMOTE_WATCHDOG, FenceDevices
 from ha.stonith.model.plan import Step, attempt_limit_ms, executors, fencing_ends_machine, make_plan, step_timeout_ms
 from ha.stonith.model.sbd import uses_sbd
 from ha.stonith.model.sbd_coverage import SbdCoverage
+from ha.stonith.model.watchdog_reliance import NEEDS_QUORUM, why_no_peer_relies
 from ha.stonith.msg import FenceAction, FencingStatus, SbdSlot, SbdState
 
 CHECK_DEVICES = "check the devices and their constraints: ha fencing status; after a repair: ha fencing drill"
@@ -68,17 +69,17 @@ class _Trial(Struct, frozen=True):
 
 
 class _ReportedWatchdogs:
-    """The nodes' watchdogs according to stonithd. A node that it does not know is assumed to have one."""
+    """The nodes' leases according to stonithd. A node that it does not know is assumed to have a watchdog."""
 
-    def __init__(self, reported: FencingStatus | None, assumed_ms: int) -> None:
-        self._assumed_ms = assumed_ms
+    def __init__(self, reported: FencingStatus | None, assumed_ms: int, may_rely: Callable[[str], bool]) -> None:
+        self._assumed_ms, self._may_rely = assumed_ms, may_rely
         self._waits = {each.node: reported.watchdogs.get(each.node, 0) for each in reported.nodes} if reported else {}
 
     def wait_ms(self, node: str) -> int:
-        return self._waits.get(node, self._assumed_ms)
+        return self._waits.get(node, self._assumed_ms if self._may_rely(node) else 0)
 
     def is_assumed(self, node: str) -> bool:
-        return node not in self._waits
+        return node not in self._waits and self._may_rely(node)
 
 
 class _ReportedSbd(SbdCoverage):
@@ -109,7 +110,7 @@ class Fencer:
 
     def __init__(
         self, cib: Element, now_s: int, reported: FencingStatus | None = None, *, watchdog_timeout_ms: int = 0,
-        metadata: Mapping[str, FenceMetadata] | None = None,
+        metadata: Mapping[str, FenceMetadata] | None = None, is_pair: bool = False,
     ) -> None:  # fmt: skip
         """`reported` is stonithd's status, if a cluster runs. The agents' `metadata` affects only the times."""
         element = cib.find("configuration")
@@ -119,7 +120,11 @@ class Fencer:
         self.watchdog_wait_ms = wait_of(
             self._configuration.options.watchdog_wait_ms, watchdog_timeout_ms or ASSUMED_WATCHDOG_TIMEOUT_MS
         )
-        self._watchdogs, self._sbd = _ReportedWatchdogs(reported, self.watchdog_wait_ms), _ReportedSbd(reported)
+        self._watchdogs = _ReportedWatchdogs(
+            reported, self.watchdog_wait_ms,
+            lambda node: not why_no_peer_relies(self._configuration, node, peers_have_quorum=not is_pair),
+        )  # fmt: skip
+        self._sbd = _ReportedSbd(reported)
         fencings = [each.last_fence for each in reported.nodes if each.last_fence] if reported else []
         self._evidence = DeviceEvidence(cib, reported.drills if reported else (), fencings)
         self._registries: dict[str, FenceDevices] = {}
@@ -222,7 +227,7 @@ class Fencer:
             is_sure = any(all(self._covers(registry, name, key) for name, _, _ in level) for level in working)
             uses = tuple(use for trial in trials for use in trial.uses)
             return Fence(sum(trial.bound_ms for trial in trials), tuple(devices), is_sure, uses)
-        return "; ".join(dict.fromkeys(trial.failure for trial in trials)) or _why_no_level(registry, key)
+        return "; ".join(dict.fromkeys(trial.failure for trial in trials)) or _why_no_level(registry, key, quorate)
 
     def _covers(self, registry: FenceDevices, name: str, target: str) -> bool:
         """Return True if the configuration or a test shows that a device of the plan has the target."""
@@ -252,7 +257,7 @@ class Fencer:
         if name == registry.configuration.watchdog.id:
             if not (wait_ms := registry.self_fencing_ms(name, target)):
                 return _Trial(0, "its watchdog is not known to be active")
-            return _Trial(wait_ms) if quorate else _Trial(0, "only a partition with quorum may rely on its watchdog")
+            return _Trial(wait_ms) if quorate else _Trial(0, NEEDS_QUORUM)
         timeout_ms = step_timeout_ms(registry, name, action, attempt_timeout_ms(self._configuration.options.timeout_ms))
         limit_ms = attempt_limit_ms(registry, name, target, action, timeout_ms)
         results = [self._failure_on(each, name, target, action) for each in candidates]
@@ -278,7 +283,7 @@ def _unfenceable(target: str, why: str, remedy: str) -> Problem:
     return error("node-unfenceable", [target], f"{target} cannot be fenced: {why}", remedy)
 
 
-def _why_no_level(registry: FenceDevices, target: str) -> str:
+def _why_no_level(registry: FenceDevices, target: str, quorate: bool) -> str:
     configuration = registry.configuration
     for name in (name for level in configuration.levels_of(target) for name in level):
         if (device := registry.device(name)) is None:
@@ -289,4 +294,6 @@ def _why_no_level(registry: FenceDevices, target: str) -> str:
         return "no fence device covers it"
     if target in configuration.remote_nodes:
         return f"no fence device covers it, and {NO_REMOTE_WATCHDOG}"
+    if why_no_peer_relies(configuration, target, peers_have_quorum=quorate) == NEEDS_QUORUM:
+        return NEEDS_QUORUM
     return "no fence device covers it, and it has no active watchdog"

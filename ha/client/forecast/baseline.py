@@ -66,8 +66,10 @@ def configuration_of(cib: EditedCib) -> Element:
 
 def fencer_of(cib: EditedCib, settings: Settings, now_s: int) -> Fencer:
     """Return the prediction of fencing for this CIB as it is now."""
-    timeout_ms = settings.timing.watchdog_timeout_ms
-    return Fencer(cib.root, now_s, settings.fencing, watchdog_timeout_ms=timeout_ms, metadata=settings.fence_agents)
+    return Fencer(
+        cib.root, now_s, settings.fencing, watchdog_timeout_ms=settings.timing.watchdog_timeout_ms,
+        metadata=settings.fence_agents, is_pair=settings.is_pair,
+    )  # fmt: skip
 
 
 def rehearsable(cib: Element) -> EditedCib:

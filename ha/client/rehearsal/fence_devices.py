@@ -18,6 +18,7 @@ from ha.root import Root
 from ha.stonith.model.agent_metadata import MetadataError, parse_metadata
 from ha.stonith.model.configuration import Configuration, ConfigurationError, parse_configuration
 from ha.stonith.model.execution import FenceMetadata
+from ha.stonith.model.watchdog_reliance import why_no_peer_relies
 from ha.stonith.msg import FencingStatus
 
 
@@ -44,7 +45,10 @@ def fencing_status(
 
 
 def _watchdog_settings(configuration: Configuration) -> tuple[int, frozenset[str]]:
-    return configuration.options.watchdog_wait_ms, configuration.watchdog.host_list
+    """Return the wait, and the nodes that the configuration leaves out of self-fencing."""
+    wait_ms = configuration.options.watchdog_wait_ms
+    nodes = configuration.targets if wait_ms else ()
+    return wait_ms, frozenset(node for node in nodes if why_no_peer_relies(configuration, node, peers_have_quorum=True))
 
 
 def fence_agents(root: Root, configuration: Configuration) -> dict[str, FenceMetadata]:

@@ -13,6 +13,7 @@ from ha.client.status.corosync import Corosync, missing_quorum
 from ha.client.status.model import UnfencedPeer
 from ha.client.status.survivor import survivor_problems
 from ha.config.cluster_findings import fences
+from ha.config.name_lists import listed
 from ha.pe.model.cluster import Cluster
 from ha.pe.view import is_there
 
@@ -33,7 +34,7 @@ def cluster_problems(
     elif not cluster.quorate:
         lacks_votes = corosync is not None and corosync.lacks_votes  # then proof alone would not give quorum
         waiting = None if lacks_votes else waiting_for_proof(cluster, missing_proof or {}, has_arbiter=has_arbiter)
-        yield waiting or _no_quorum(cluster, corosync, has_tie_breaker)
+        yield _ending_quorum(cluster) or waiting or _no_quorum(cluster, corosync, has_tie_breaker)
     if cluster.nodes or cluster.resources:  # an empty CIB gives way to the cluster's when the node joins
         arbiter = "a tie_breaker" if corosync is None else "a quorum device"
         yield from _fencing_problems(cluster, "" if has_arbiter else arbiter)
@@ -62,6 +63,16 @@ def _member_count(cluster: Cluster) -> int:
 
 def _missing_members(cluster: Cluster) -> list[str]:
     return [node.name for node in cluster.nodes if not node.is_remote_kind and not is_there(node)]
+
+
+def _ending_quorum(cluster: Cluster) -> Problem | None:
+    """Return the problem if most nodes are there, but no longer count because they are shutting down."""
+    present = [each for each in cluster.nodes if each.online and not (each.is_remote_kind or each.is_unreachable)]
+    leaving = [each.name for each in present if each.shutdown]
+    if not leaving or 2 * len(present) <= _member_count(cluster):
+        return None
+    cause = f"it needs the votes of {listed(leaving)}, whose shutdown waits until the resources have stopped"
+    return _by_policy(cluster, cause, "to keep the resources running, start the other nodes")
 
 
 def _no_quorum(cluster: Cluster, corosync: Corosync | None, has_tie_breaker: bool) -> Problem:

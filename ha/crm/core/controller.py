@@ -430,9 +430,9 @@ class Controller:
 
     def _on_self_fencing_option(self, message: SelfFencingOption) -> None:
         self._panics = message.panics
-        if self.member.lease.set_used_in_cluster(message.in_force) and self.dc is not None:
+        self.member.lease.on_option(message)
+        if self.member.lease.set_used_in_cluster(message) and self.dc is not None:
             self.dc.on_configuration_change()
-        self.member.lease.on_option(message.wait_ms)
 
     # Requests of programs --------------------------------------------------------------------------------------------
 

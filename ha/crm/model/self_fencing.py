@@ -1,9 +1,16 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""How long the peers of a lost node must wait for its watchdog. docs/internals/timing.md derives the formula."""
+"""How long the peers of a lost node must wait for its watchdog, and whether a planned stop ends quorum.
+
+docs/internals/timing.md derives the formula.
+"""
 
 from __future__ import annotations
 
+from collections.abc import Collection
+from enum import Enum, auto
+
 from ha.apphbd.msg import LEASE_MS
+from ha.ccm.msg import View
 from ha.crm.model.takeover import HUNG_WORKER_MS, detection_skew_ms
 
 MARGIN_MS = 500
@@ -46,3 +53,31 @@ def least_wait_ms(
     last fed when that proof expires, and resets it after `watchdog_timeout_ms`.
     """
     return proof_lifetime_ms(deadtime_ms, tie_breaker_wait_ms, least_deadtime_ms) + watchdog_timeout_ms + MARGIN_MS
+
+
+class Outlook(Enum):
+    """What becomes of quorum when some members shut down."""
+
+    KEPT = auto()
+    ARBITRATED = auto()
+    """Half of the votes stay, and keep quorum as long as the tie-breaker or quorum device works."""
+    UNKNOWN = auto()
+    """Half of the votes stay, and keep quorum if corosync keeps running on a node that leaves."""
+    LOST = auto()
+
+
+def quorum_outlook(
+    view: View, staying: Collection[str], *, is_pair: bool, has_tie_breaker: bool, needs_senior: bool,
+    is_on_corosync: bool,
+) -> Outlook:  # fmt: skip
+    """Return what becomes of quorum if all members but `staying` shut down cleanly.
+
+    With `needs_senior`, the tie-breaker is a ping node, which votes only for the half with the longest-standing member.
+    """
+    if is_pair or view.has_majority(staying):
+        return Outlook.KEPT  # the last of a pair has quorum alone
+    if view.has_majority([node for node in view.votes if node not in staying]):
+        return Outlook.LOST
+    if has_tie_breaker:
+        return Outlook.LOST if needs_senior and view.members[0].node not in staying else Outlook.ARBITRATED
+    return Outlook.UNKNOWN if is_on_corosync else Outlook.LOST

@@ -25,6 +25,7 @@ The node that receives a request is its coordinator. The node that calls a fence
     watchdogs         which nodes have reported an active watchdog
     withdrawal        when the peers have stored that they must no longer rely on this node's watchdog
     absences          since when a node has certainly been outside the membership
+    lease_option      decides whether this node is to hold its watchdog's lease
     self_fencing      waits until the target's watchdog must have reset it
     sbd_monitor       checks whether an sbd daemon runs on this node
     sbd_slot_reader   finds out which slot that daemon reads

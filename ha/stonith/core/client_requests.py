@@ -97,7 +97,7 @@ class ClientRequests:
             enabled=options.enabled,
             nodes=node_fencing(self._registry, self._log, nodes),
             drills=[drill for _, drill in sorted(self._device_tests.known.items())],
-            findings=list(findings(self._registry, self._device_tests, self._cluster.members, nodes, unix_s)),
+            findings=list(findings(self._registry, self._device_tests, self._cluster, nodes, unix_s)),
             drill_interval_ms=options.drill_interval_ms,
             disarmed_until_s=options.disarmed_until_s if options.disarmed_at(unix_s) else 0,
             held=self._coordinator.held(),

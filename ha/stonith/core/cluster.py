@@ -8,6 +8,7 @@ from collections.abc import Collection
 from ha.ccm.msg import LayerSettings, View, ViewId, ViewUsed, lives
 from ha.lib.machine import Everyone, Instant, Local, Outbox, Persist
 from ha.stonith.model.records import VIEW, RecordError, decode, encode
+from ha.stonith.model.watchdog_reliance import others_can_have_quorum
 
 CRMD = Local("crmd")
 EVERY_STONITHD = Everyone("stonithd")
@@ -16,8 +17,11 @@ EVERY_STONITHD = Everyone("stonithd")
 class Cluster:
     """The state that all parts of stonithd read. It changes only through the methods below."""
 
-    def __init__(self, outbox: Outbox, node: str) -> None:
+    def __init__(self, outbox: Outbox, node: str, *, has_tie_breaker: bool = False) -> None:
         self._outbox = outbox
+        self._has_tie_breaker = has_tie_breaker
+        self.votes: dict[str, int] = {}
+        """The votes of all nodes in the last view that ccm reported."""
         self.node = node
         """The name of the local node."""
         self.layer: LayerSettings | None = None
@@ -55,6 +59,12 @@ class Cluster:
         view = self.view
         return view is not None and view.quorate and (set(nodes) >= set(view.names()) or view.has_majority(nodes))
 
+    def has_quorum_without(self, node: str) -> bool:
+        """Return True if the other nodes can have quorum while this one may be running, or if that is not known yet."""
+        # On corosync, auto_tie_breaker or a corosync that runs without us can also decide a tie.
+        half_may_win = self._has_tie_breaker if self.layer is None else not self.layer.has_two_node_rule
+        return not self.votes or others_can_have_quorum(node, self.votes, half_may_win=half_may_win)
+
     def restore(self, data: bytes | None) -> None:
         """Load the newest view that an earlier stonithd saved, if there is one."""
         if data is None:
@@ -76,7 +86,7 @@ class Cluster:
                 self._outbox.send(Local("ccm"), ViewUsed(view=self._view_on_disk))
             self.learn_view(view.id)
             self.joined_at.update({node: self._outbox.now for node in view.names() if node not in self.members})
-            self.members, self.early_ms = view.names(), view.early_ms
+            self.members, self.early_ms, self.votes = view.names(), view.early_ms, view.votes
             self.incarnations.update(lives(view.members))
             self.own_lives.update(member.life for member in view.members if member.node == self.node)
 

@@ -44,6 +44,7 @@ from ha.stonith.core.device_tests import DeviceTests
 from ha.stonith.core.executor import Executor, Task
 from ha.stonith.core.history import FenceLog
 from ha.stonith.core.host_checks import HostChecks
+from ha.stonith.core.lease_option import self_fencing_option
 from ha.stonith.core.permits import Permits
 from ha.stonith.core.power_questions import HEARTBEAT, PowerQuestions
 from ha.stonith.core.registry import CIB, Registry
@@ -116,10 +117,10 @@ MAX_HELD_MESSAGES = 1_000
 class FenceManager:
     """The core of stonithd. `ha.stonith.core` lists its parts and rules."""
 
-    def __init__(self, *, node: str) -> None:
+    def __init__(self, *, node: str, has_tie_breaker: bool = False) -> None:
         self._node = node
         self._outbox = outbox = Outbox()
-        self._cluster = cluster = Cluster(outbox, node)
+        self._cluster = cluster = Cluster(outbox, node, has_tie_breaker=has_tie_breaker)
         self._watchdogs = Watchdogs(outbox, node)
         self._withdrawal = Withdrawal(outbox, cluster, self._watchdogs)
         self._receipts = Receipts(outbox, self._watchdogs)
@@ -276,6 +277,7 @@ class FenceManager:
                 self._on_membership_event(message)
             case Local("ccm"), LayerSettings():
                 self._cluster.layer = message
+                self._send_watchdog_option()
             case Local("ccm"), ViewProof():
                 self._permits.on_proof(message)
             case Local("heartbeat"), ModuleStatus(module="stonithd"):
@@ -416,6 +418,7 @@ class FenceManager:
         self._coordinator.on_members_changed()
         self._survivors.review()
         self._device_tests.test_unseen_members()
+        self._send_watchdog_option()
         self._send_own_method()
 
     # The configuration -----------------------------------------------------------------------------------------------
@@ -439,12 +442,10 @@ class FenceManager:
 
     def _send_watchdog_option(self) -> None:
         """Send stonith-watchdog-timeout, fence-reaction and whether any node can fence itself, if one has changed."""
-        options = self._registry.configuration.options
-        wait_ms = options.watchdog_wait_ms
-        option = SelfFencingOption(wait_ms=wait_ms, in_force=bool(self._registry.armed()), panics=options.panics)
+        option = self_fencing_option(self._registry, self._cluster)
         if not self._registry.known or option == self._sent_watchdog_option:
             return
-        if not (wait_ms or options.panics or self._sent_watchdog_option or self._asks_self_fencing):
+        if not (option.wait_ms or option.panics or self._sent_watchdog_option or self._asks_self_fencing):
             return  # watchdog fencing is neither configured nor available
         self._sent_watchdog_option = option
         self._outbox.send(CRMD, option)
@@ -562,6 +563,6 @@ class FenceManager:
                 raise AssertionError(f"{operation} ended in {outcome!r}")
 
 
-def build(*, node: str) -> Machine:
+def build(*, node: str, has_tie_breaker: bool = False) -> Machine:
     """Return the stonithd core for `node`."""
-    return FenceManager(node=node)
+    return FenceManager(node=node, has_tie_breaker=has_tie_breaker)

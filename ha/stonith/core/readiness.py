@@ -5,12 +5,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ha.stonith.core.cluster import Cluster
 from ha.stonith.core.device_tests import DeviceTests
 from ha.stonith.core.history import FenceLog
 from ha.stonith.core.registry import Registry
 from ha.stonith.model.device_test import definition
 from ha.stonith.model.plan import fencing_ends_machine, make_plan, sbd_devices_for
 from ha.stonith.model.sbd import remedy, sbd_devices
+from ha.stonith.model.watchdog_reliance import NEEDS_QUORUM, why_no_peer_relies
 from ha.stonith.msg import DeviceDrill, Finding, NodeFencing
 
 OVERDUE_INTERVALS = 2
@@ -39,10 +41,10 @@ def unchecked_slots(registry: Registry, members: tuple[str, ...]) -> dict[str, s
 
 
 def findings(
-    registry: Registry, device_tests: DeviceTests, members: tuple[str, ...], nodes: list[str], unix_s: int
+    registry: Registry, device_tests: DeviceTests, cluster: Cluster, nodes: list[str], unix_s: int
 ) -> Iterator[Finding]:
     """Yield every problem that could prevent a fencing, the most serious first."""
-    options = registry.configuration.options
+    options, members = registry.configuration.options, cluster.members
     if not options.enabled:
         yield Finding("fencing is off", "set stonith-enabled=true once a device covers every node")
     if options.disarmed_at(unix_s):
@@ -57,11 +59,12 @@ def findings(
         yield Finding("no fence device is configured", "pcs stonith create, or crm configure primitive ... stonith:")
         return
     for node in nodes:
-        yield from _node_findings(registry, node, members)
+        unused = why_no_peer_relies(registry.configuration, node, peers_have_quorum=cluster.has_quorum_without(node))
+        yield from _node_findings(registry, node, members, unused)
         yield from _sbd_findings(registry, node)
         is_unarmed = node in members and not registry.watchdogs.wait_ms(node)
         # With sbd, that daemon has the watchdog.
-        if options.watchdog_wait_ms and is_unarmed and not sbd_devices_for(registry, node):
+        if is_unarmed and not unused and not sbd_devices_for(registry, node):
             yield Finding(f"{node} does not fence itself, though stonith-watchdog-timeout is set",
                           f"watchdog_device and watchdog_timeout_ms in apphbd.cf on {node}; its log says what is amiss",
                           node=node, device=registry.configuration.watchdog.id)  # fmt: skip
@@ -69,14 +72,16 @@ def findings(
         yield from _device_findings(registry, device_tests, members, device_id, unix_s)
 
 
-def _node_findings(registry: Registry, node: str, members: tuple[str, ...]) -> Iterator[Finding]:
+def _node_findings(registry: Registry, node: str, members: tuple[str, ...], unused: str) -> Iterator[Finding]:
     plan = make_plan(registry, node, "reboot")
     for name in plan.missing:
         yield Finding(f"the topology of {node} names {name}, which is not configured",
                       f"configure {name}, or take it out of the fencing-level", node=node, device=name)  # fmt: skip
     if not plan.levels:
         advice = "name it in pcmk_host_list or pcmk_host_map of one"
-        if registry.armed() and node not in members and registry.watchdogs.has_withdrawn(node):
+        if unused == NEEDS_QUORUM:
+            advice += f"; or add a tie-breaker or a node: {NEEDS_QUORUM}"
+        elif registry.armed() and node not in members and registry.watchdogs.has_withdrawn(node):
             advice += f"; or start {node}, whose watchdog does not count until it has joined"
         yield Finding(f"no fence device reaches {node}", advice, node=node)
     for level in plan.levels:

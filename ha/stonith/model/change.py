@@ -33,6 +33,9 @@ def _may_concern(change: etree._Element, path: str, configuration: Configuration
         return False
     if path.startswith(_OPTIONS_PATH):
         return operation not in ("create", "modify") or not _sets_only_unused_options(change)
+    may_change_requires = configuration.starts_without_quorum or bool(change.findall(".//*[@name='requires']"))
+    if may_change_requires and configuration.options.watchdog_wait_ms and not configuration.options.enabled:
+        return True  # see `watchdog_reliance`
     resource = _PRIMITIVE.match(path)
     is_inside = resource is not None and (bool(resource[3]) or operation == "create")
     return resource is None or not is_inside or resource[2] in configuration.fence_resources

@@ -68,6 +68,8 @@ class Configuration(Struct, frozen=True):
     """The nodes that a connection resource defines. Guest nodes are not included: no device fences them."""
     targets: frozenset[str] = frozenset()
     """The nodes that need a fence device: cluster nodes and remote nodes."""
+    starts_without_quorum: bool = False
+    """A resource may have requires=nothing."""
     options_until_s: int | None = None
     """The Unix time at which a rule may change the options or a device, or None if there is no such rule."""
 
@@ -127,6 +129,9 @@ def parse_configuration(text: str | bytes, now_s: int | None = None, node: str =
             if primitive.get("class") == "stonith" or primitive.get("template")
         ),
         options_until_s=min(filter(None, changes_s), default=None),
+        starts_without_quorum=any(
+            pair.get("value", "").lower() == "nothing" for pair in configuration.iterfind(".//nvpair[@name='requires']")
+        ),
         refers=configuration.find(".//*[@id-ref]") is not None,
         remote_nodes=remote_nodes, targets=remote_nodes | {node_key(node.get("uname", "")) for node in listed},
     )  # fmt: skip

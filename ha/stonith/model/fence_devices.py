@@ -12,6 +12,7 @@ from ha.stonith.model.configuration import Configuration
 from ha.stonith.model.device import FENCE_WATCHDOG, AgentCapabilities, Device, split_outlets
 from ha.stonith.model.execution import FenceMetadata
 from ha.stonith.model.sbd_coverage import SbdCoverage
+from ha.stonith.model.watchdog_reliance import why_no_peer_relies
 from ha.stonith.msg import FenceAction
 
 UNREADABLE = AgentCapabilities(known=False)
@@ -58,14 +59,18 @@ class FenceDevices:
     def self_fencing_ms(self, device_id: str, target: str) -> int:
         """Return the time that the target's watchdog needs to reset it after its loss.
 
-        Return 0 if `device_id` is not the watchdog device, or if that does not cover the target.
+        Return 0 if `device_id` is not the watchdog device, or if that does not cover the target. The wait itself
+        checks that there is quorum.
         """
-        watchdog = self.configuration.watchdog
-        if device_id != watchdog.id or not self.configuration.options.watchdog_wait_ms:
+        if device_id != self.configuration.watchdog.id:
             return 0
         if target in self.configuration.remote_nodes:
             return 0  # a report under this name is from its time as a cluster node
-        return self._watchdog_wait_ms(target) if not watchdog.host_list or target in watchdog.host_list else 0
+        return (
+            0
+            if why_no_peer_relies(self.configuration, target, peers_have_quorum=True)
+            else self._watchdog_wait_ms(target)
+        )
 
     def _is_for_another(self, device: Device, target: str) -> bool:
         """Return True if the device's fixed outlet has another node's name, and the target has such a device itself.

@@ -60,6 +60,7 @@ Progress = Literal["waiting", "running", "done", "failed", "skipped"]
 STEP_PIECES = 500
 """The most pieces of work in one step. A piece, such as reading a synapse or starting an action, takes up to 50 µs."""
 CONTINUE_TIMER = "continue"
+CHANGES = frozenset({"start", "stop", "promote", "demote", "migrate_to", "migrate_from", "stonith"})
 
 
 def build() -> Engine:
@@ -83,6 +84,10 @@ class Transition(Struct):
     """The synapses whose inputs are done, and whose actions have not been tried yet."""
     probed: set[str] = set()
     """The nodes on which the graph has a probe."""
+    leaving: set[str] = set()
+    """The nodes that the graph shuts down."""
+    busy: set[str] = set()
+    """The cluster nodes for which the graph has one of CHANGES."""
     arrivals: dict[tuple[str, str], Action] = {}
     """The migrate_from actions, by resource and node."""
     repeated: set[int] = set()
@@ -352,6 +357,10 @@ def _prepare(request: StartTransition, graph: Graph) -> Generator[None, None, Tr
             gates.register(action)
             if (action.node, action.resource_id, action.task) in in_flight:
                 run.repeated.add(number)
+            if action.task == "do_shutdown":
+                run.leaving.add(action.node)
+            elif action.task in CHANGES and action.kind != "pseudo_event":
+                run.busy.add(action.router or action.node)
             if action.is_probe:
                 run.probed.add(action.node)
             elif action.task == "migrate_from":
@@ -415,5 +424,7 @@ def _request(run: Transition, action: Action) -> RequestAction:
         attributes=dict(action.attributes),
         meta=dict(action.meta),
         node_is_probed=action.node in run.probed,
+        leaving_nodes=tuple(sorted(run.leaving)) if action.task == "do_shutdown" else (),
+        busy_nodes=tuple(sorted(run.busy)) if action.task == "do_shutdown" else (),
         target_attributes=dict(arrival.attributes) if arrival and action.task == "migrate_to" else None,
     )

@@ -79,7 +79,7 @@ def check(tmp_path, monkeypatch):
         (TRIO, CIB, {}, set()),
         (PAIR, CIB, {"actions": ("on", "off")}, {"quorum-of-two"}),
         (PAIR, CIB, {"actions": ("on", "off"), "no_quorum_policy": "freeze"}, set()),
-        (PAIR, CIB, {"stonith_watchdog_timeout": "10", "no_quorum_policy": "freeze"}, {"quorum-of-two"}),
+        (PAIR, CIB, {"stonith_watchdog_timeout": "10"}, set()),
         (TRIO, CIB, {"actions": ("on", "off")}, set()),
         (PAIR, PROMOTABLE, {}, {"change-waits-for-fencing"}),
         (PAIR, PROMOTABLE, {"stonith_enabled": "false", "no_quorum_policy": "ignore"}, {"no-writes-without-quorum"}),

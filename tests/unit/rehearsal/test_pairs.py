@@ -44,7 +44,7 @@ def lose(source, node):
         (NO_FENCING, {}, True),
         (ONLY_N1, {"corosync": VoteQuorum()}, False),
         (ONLY_N1, {"fence_agents": {"fence_imaginary": DISK}}, False),
-        (ONLY_N1 | {"options": {"stonith-watchdog-timeout": "200s"}}, {}, False),
+        (ONLY_N1 | {"options": {"stonith-watchdog-timeout": "200s"}}, {}, True),
     ],
 )
 def test_what_a_survivor_keeps_while_its_peer_is_not_fenced(pair, given, settings, keeps):

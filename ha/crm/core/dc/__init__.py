@@ -16,6 +16,7 @@ Nodes
     returning_primaries postpones the join of a fenced primary until its successor is promoted
     fencing             fencing requests
     recovery            what happens to a node that is not in the view; `departures` carries that out
+    last_quorum         delays a shutdown that ends quorum until the resources have stopped
     proof               what one of two nodes needs that ran last and has started alone
     absent_peer         lets one of two nodes go on once it has fenced the other
     fenced_peer         has clones notified when one of two nodes has fenced the other

@@ -29,6 +29,13 @@ class ClusterProperties:
         self._cib, self._status, self._triggers = shared.cib, shared.status, shared.triggers
         self._lease, self._survival = lease, survival
         self._root_attributes: dict[str, str] = {}
+        self.is_quorum_ending = False
+        """Shutdowns are about to end quorum, and the scheduler must already do without it (`last_quorum`)."""
+
+    def set_quorum_ending(self, is_ending: bool) -> None:
+        was_ending, self.is_quorum_ending = self.is_quorum_ending, is_ending
+        if is_ending != was_ending and self._cib.is_ready:
+            self.write()
 
     def load(self, cib: etree._Element) -> None:
         self._root_attributes = {name: cib.get(name, "") for name in ("have-quorum", "dc-uuid")}
@@ -41,7 +48,7 @@ class ClusterProperties:
         self._survival.review()
         if self._survival.reports_quorum:
             self._status.flush()  # have-quorum alone would mean real quorum
-        has_quorum = view.quorate or self._survival.reports_quorum
+        has_quorum = (view.quorate and not self.is_quorum_ending) or self._survival.reports_quorum
         wanted = {"have-quorum": "1" if has_quorum else "0", "dc-uuid": self._status.node_id(self._context.node)}
         if self._must_fence_own_nodes() or PANIC in self._root_attributes:
             wanted[PANIC] = "1" if self._must_fence_own_nodes() else "0"

@@ -26,6 +26,7 @@ from ha.crm.core.dc.first_starts import FirstStarts
 from ha.crm.core.dc.graph_actions import GraphActions
 from ha.crm.core.dc.history import HistoryRecorder
 from ha.crm.core.dc.joins import Joins
+from ha.crm.core.dc.last_quorum import LastQuorum
 from ha.crm.core.dc.migrations import Migrations
 from ha.crm.core.dc.monitor_audit import MonitorAudit
 from ha.crm.core.dc.node_states import NodeStates
@@ -60,8 +61,8 @@ from ha.stonith.msg import Fenced
 from ha.te.msg import GuestFenced, MaintenanceChanged, RequestAction, TransitionDone
 
 TIMERS = (
-    "actions", "alerts", "audit", "cib", "courier", "fail-counts", "fencing", "grace", "join", "peer", "peer-report",
-    "progress", "reviews", "schedule", "status", "transition",
+    "actions", "alerts", "audit", "cib", "courier", "fail-counts", "fencing", "grace", "join", "last-quorum", "peer",
+    "peer-report", "progress", "reviews", "schedule", "status", "transition",
 )  # fmt: skip
 """The first words of the names of the DC's timers."""
 
@@ -128,7 +129,10 @@ class Dc:
         self.proof = Proof(m.local, shared, m.confirmations)
         self.peer_reports = PeerReports(m.local, m.confirmations, self.fencing)
         self.guard = guard = StartGuard(m.local, shared, m.sbd, m.standby_writes, self.recovery)
-        self.graph = GraphActions(m.local, shared, self.dispatcher, guard, self.fencing, self.routes, self.fenced_peer)
+        self.last_quorum = LastQuorum(m.local, shared, m.lease, self.properties)
+        self.graph = GraphActions(
+            m.local, shared, self.dispatcher, guard, self.fencing, self.routes, self.fenced_peer, self.last_quorum
+        )
         self.scheduler = Scheduler(m.local, shared, m.fsm, m.scheduler_runs, self.graph, self.fencing, self.recovery)
         self.resource_requests = ResourceRequests(
             m.local, shared, self.cleanups, self.restarts, self.results, self.remote_nodes
@@ -155,7 +159,7 @@ class Dc:
         for part in (
             self.scheduler, self.dispatcher, self.aborts, self.joins, self.fail_counts, self.fencing, self.recovery,
             self.courier, self.alerts, self.alert_reviews, self.status, self.cib, self.fenced_peer, self.audit,
-            self.progress, self.proof, self.peer_reports, self.returning,
+            self.progress, self.proof, self.peer_reports, self.returning, self.last_quorum,
         ):  # fmt: skip
             part.close()
 
@@ -394,6 +398,8 @@ class Dc:
         may_act = member.role.is_dc and not member.membership.is_in_doubt and member.context.is_linked("tengine")
         if self.scheduler.on_scheduled(message, may_act=may_act):
             member.election.step_aside(message.error)
+        elif not message.error:
+            self.last_quorum.on_graph(message.graph)
         if member.fsm.state == "S_IDLE":
             self.guard.on_idle()
 
@@ -499,6 +505,8 @@ class Dc:
             return  # winning the election restarts the work of the remaining timers
         elif owner == "schedule":
             self.scheduler.on_timer(timer)
+        elif owner == "last-quorum":
+            self.graph.end_wait_for_stops()
         elif owner == "audit":
             self.audit.on_timer()
         elif owner == "fencing":

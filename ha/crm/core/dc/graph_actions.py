@@ -10,6 +10,7 @@ from ha.cib.language.required_links import ENDED_FAILURE
 from ha.crm.core.dc.dispatcher import Dispatcher
 from ha.crm.core.dc.fenced_peer import FencedPeer
 from ha.crm.core.dc.fencing import Fencing
+from ha.crm.core.dc.last_quorum import LastQuorum
 from ha.crm.core.dc.migrations import target_probe
 from ha.crm.core.dc.routes import Routes
 from ha.crm.core.dc.safety_rules import SafetyRules
@@ -38,7 +39,7 @@ not time out and where an abort discards it."""
 class GraphActions:
     def __init__(
         self, local: LocalState, shared: SharedParts, dispatcher: Dispatcher, guard: StartGuard, fencing: Fencing,
-        routes: Routes, fenced_peer: FencedPeer,
+        routes: Routes, fenced_peer: FencedPeer, last_quorum: LastQuorum,
     ) -> None:  # fmt: skip
         self._context, self._membership, self._role = local.context, local.membership, local.role
         self._configuration, self._timeline = local.configuration, local.timeline
@@ -46,7 +47,7 @@ class GraphActions:
         self._fail_counts, self._joins, self._triggers = shared.fail_counts, shared.joins, shared.triggers
         self._transition, self._actions, self._migrations = shared.transition, shared.actions, shared.migrations
         self._dispatcher, self._guard, self._fencing = dispatcher, guard, fencing
-        self._routes, self._fenced_peer = routes, fenced_peer
+        self._routes, self._fenced_peer, self._last_quorum = routes, fenced_peer, last_quorum
         self._safety = SafetyRules(local, shared)
 
     def start(self, graph: str) -> None:
@@ -159,7 +160,7 @@ class GraphActions:
             self._dispatcher.dispatch(request, content)
 
     def _allow_shutdown(self, request: RequestAction) -> None:
-        """Let a node leave, unless a resource is migrating to it or its resources are not all probed."""
+        """Let a node leave, unless it is the target of a migration, is not fully probed, or is needed for quorum."""
         node, record = request.node, self._status.copy.nodes.get(request.node)
         router_of, members = self._status.copy.router_of, self._membership.members
         incoming = [each for each in self._migrations.in_flight(target=node) if router_of(each.source) in members]
@@ -172,22 +173,17 @@ class GraphActions:
             self._refuse(request, "the node's resources have not been probed yet")
             if request.node_is_probed:  # tengine ignores the refusal, and a probe that finds nothing triggers no run
                 self._triggers.request_follow_up(f"{node} has been probed, and is waiting to shut down")
+        elif self._last_quorum.delays(request):
+            self._refuse(request, "other nodes need quorum to stop their resources")
         else:
             self._nodes.record_left_running(node)
             active = self._status.copy.nodes[node].active_resources()
-            permission = Leave(active, self._nodes.is_in_maintenance(node), self._must_withdraw(node))
+            permission = Leave(active, self._nodes.is_in_maintenance(node), self._last_quorum.must_withdraw(request))
             self._dispatcher.dispatch(request, permission)
 
-    def _must_withdraw(self, leaving: str) -> tuple[str, ...]:
-        """Return the other members that keep resources running, if the shutdowns in progress may end quorum."""
-        view, records = self._membership.required_view(), self._status.copy.nodes
-        if not self._configuration.current.watchdog_wait_ms:
-            return ()
-        members = (records[name] for name in view.names() if name != leaving and name in records)
-        others = [each for each in members if each.attributes.get("expected") != "down"]
-        if view.has_majority([each.name for each in others if not each.shutting_down]):
-            return ()
-        return tuple(each.name for each in others if self._nodes.left_running_at_shutdown(each.name))
+    def end_wait_for_stops(self) -> None:
+        for request in self._last_quorum.on_timer():
+            self._on_cluster_action(request)
 
     def _with_history_name(self, request: RequestAction) -> RequestAction:
         """Return the request with the resource id under which the node runs the resource.

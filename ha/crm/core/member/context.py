@@ -30,6 +30,7 @@ class Settings(Struct, frozen=True):
     feature_set: str = FEATURE_SET
     """Differs from the default only in tests of rolling upgrades."""
     has_tie_breaker: bool = False
+    has_ping_tie_breaker: bool = False
     tie_breaker_wait_ms: int = 0
     """The longest time that the tie-breaker may take to decide."""
     has_two_node_rule: bool = True

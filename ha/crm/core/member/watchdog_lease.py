@@ -13,7 +13,8 @@ LEASE_MS at most, and needs fresh proof of one of two things:
 
 So a worker that is dead, paused, mute or restarted again and again lets the lease expire.
 
-* There is no lease if the peers would not wait long enough for this watchdog, or if killing apphbd would stop it.
+* There is no lease where no peer can rely on it (`ha.stonith.model.watchdog_reliance`).
+* There is none if the peers would not wait long enough for this watchdog, or if killing apphbd would stop it.
 * Peers rely on the lease only after rmd has stored it and stonithd has announced it.
 * The lease is released only if nothing runs here, or once a quorum has stored its withdrawal
   (`ha.stonith.core.withdrawal`).
@@ -33,7 +34,7 @@ from ha.crm.model.self_fencing import least_wait_ms, proof_lifetime_ms, wait_of
 from ha.lib.machine import Instant
 from ha.lrm.msg import GetHistory, History, RunOperation
 from ha.rmd.msg import ReleaseLease, RenewLease, ResetNode, WatchdogArmed
-from ha.stonith.msg import FencesItself, GetSelfFencingOption, WithdrawalStored
+from ha.stonith.msg import FencesItself, GetSelfFencingOption, SelfFencingOption, WithdrawalStored
 
 RENEW_MS = 1_000
 PROOF_REFRESH_MS = 1_500
@@ -68,9 +69,11 @@ class WatchdogLease:
         self.watchdog: WatchdogArmed | None = None
         """This node's watchdog as rmd has described it."""
         self.is_used_in_cluster: bool | None = None
-        """Some node has a lease: the value of the cluster option have-watchdog. None until stonithd has reported it."""
+        """The value of the cluster option have-watchdog (`SelfFencingOption.in_force`). None until it is known."""
         self._option_ms: int | None = None
         """stonith-watchdog-timeout. None until stonithd has reported it."""
+        self._why_no_lease: str | None = None
+        """Why no peer can rely on a lease, or "". None until stonithd has reported it."""
         self._until: Instant = 0
         """The end of the lease, as far as this crmd has renewed it."""
         self._lacks_proof = False
@@ -105,13 +108,19 @@ class WatchdogLease:
         if self.watchdog_timeout_ms:
             self._context.send_to_worker("stonithd", GetSelfFencingOption())
 
-    def set_used_in_cluster(self, is_used: bool | None) -> bool:
-        """Store whether any node has a lease. Return True if that has changed."""
-        was_used, self.is_used_in_cluster = self.is_used_in_cluster, is_used
-        return was_used != is_used
+    def set_used_in_cluster(self, option: SelfFencingOption) -> bool:
+        """Store whether any node has a lease, unless this node may be about to. Return True if that has changed."""
+        if not option.in_force and (option.why_no_lease is None or self.state is Lease.REQUESTED):
+            return False
+        was_used, self.is_used_in_cluster = self.is_used_in_cluster, option.in_force
+        return was_used != option.in_force
 
-    def on_option(self, wait_ms: int) -> None:
-        self._option_ms = wait_ms
+    def on_option(self, option: SelfFencingOption) -> None:
+        self._option_ms = option.wait_ms
+        if option.why_no_lease not in (None, self._why_no_lease):  # a restarted stonithd does not know it at first
+            self._why_no_lease = option.why_no_lease
+            if option.why_no_lease and option.wait_ms and self.watchdog_timeout_ms:
+                self._context.log("notice", f"this node does not fence itself: {option.why_no_lease}")
         self._decide()
 
     def on_new_view(self) -> None:
@@ -150,7 +159,8 @@ class WatchdogLease:
         if self._option_ms is None or self.watchdog is None:
             return
         was_wanted = self.state.is_wanted
-        is_wanted = self._is_usable(self._option_ms, self.watchdog) and self._suspended_until is None
+        is_needed = self.state.is_stored if self._why_no_lease is None else not self._why_no_lease
+        is_wanted = is_needed and self._is_usable(self._option_ms, self.watchdog) and self._suspended_until is None
         self.state = Lease((is_wanted, self.state.is_stored))
         self._announce()
         if self.state is Lease.RELEASING:

@@ -5,8 +5,8 @@ Problem. A node with active resources may disarm its watchdog only after a quoru
 nodes are stopped in maintenance, the last ones have no quorum any more, and would be reset.
 
 Rule. A node withdraws before it leaves resources running. If its departure may end quorum, it first has the members
-withdraw that would keep resources running. The DC names those in its Leave action. The request is repeated until the
-node has left, because it expires.
+withdraw that would keep resources running. The DC names those in its Leave action (`dc.last_quorum`). The request is
+repeated until the node has left, because it expires.
 """
 
 from __future__ import annotations
