@@ -36,7 +36,7 @@ def test_a_mistake_takes_down_no_more_than_itself(shared, layer):
         def blocks():
             return [each for each in cluster.status("n1")["problems"] if each["code"] == "resource-blocked"]
 
-        with cluster.disturbing("n2"):
+        with cluster.disturbing(*cluster.nodes):
             boots = cluster["n2"].boots
             cluster.to_be_fenced.append("n2")
             cluster.run("n1", CREATE)
