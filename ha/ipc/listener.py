@@ -7,6 +7,7 @@ then authorizes each accepted connection.
 
 from __future__ import annotations
 
+import errno
 import os
 import socket
 from collections.abc import Callable
@@ -32,6 +33,28 @@ def admit(path: Path, mode: int) -> None:
     os.chmod(path, mode)
 
 
+def bind_in_place(unbound: socket.socket, path: Path, mode: int, backlog: int | None = None) -> None:
+    """Bind a socket to `path`, and with a `backlog` listen on it.
+
+    A dead worker's socket is replaced atomically, so that clients never find the path missing. It is deleted first only
+    if the file system has no other inode.
+    """
+    path.parent.mkdir(mode=0o755, parents=True, exist_ok=True)
+    temporary = path.with_name(f".{path.name}.{os.getpid()}")
+    temporary.unlink(missing_ok=True)
+    try:
+        unbound.bind(str(temporary))
+    except OSError as error:
+        if error.errno != errno.ENOSPC:
+            raise
+        path.unlink(missing_ok=True)
+        unbound.bind(str(temporary))
+    admit(temporary, mode)
+    if backlog is not None:
+        unbound.listen(backlog)
+    os.replace(temporary, path)
+
+
 class Host(Protocol):
     """The part of the event loop that a listener uses."""
 
@@ -51,15 +74,8 @@ class Listener:
         self._path = path
         self._host = host
         self._on_accept = on_accept
-        path.parent.mkdir(mode=0o755, parents=True, exist_ok=True)
-        temporary = path.with_name(f".{path.name}.{os.getpid()}")
-        temporary.unlink(missing_ok=True)
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_CLOEXEC | socket.SOCK_NONBLOCK)
-        self._socket.bind(str(temporary))
-        admit(temporary, mode)
-        self._socket.listen(backlog)
-        # Replace a dead worker's socket atomically, so that clients never find the path missing.
-        os.replace(temporary, path)
+        bind_in_place(self._socket, path, mode, backlog)
         host.watch(self._socket.fileno(), self._accept)
 
     def _accept(self) -> None:

@@ -3,14 +3,13 @@
 
 from __future__ import annotations
 
-import os
 import signal
 import socket
 
 from ha.ipc import codec
 from ha.ipc.credentials import ANCILLARY_BYTES, Peer, sender_of, trusted_as_program
 from ha.ipc.limits import MAX_DATAGRAM_BYTES
-from ha.ipc.listener import MODE, admit
+from ha.ipc.listener import MODE, bind_in_place
 from ha.lib.machine import Local, Received
 from ha.logd.msg import RECORDS_SOCKET, Record, Reopen
 from ha.shell.loop import Loop
@@ -33,16 +32,10 @@ class Records:
 
     def open(self, loop: Loop) -> None:
         self._loop = loop
-        path = loop.root.socket(RECORDS_SOCKET)
-        path.parent.mkdir(mode=0o755, parents=True, exist_ok=True)
-        temporary = path.with_name(f".{path.name}.{os.getpid()}")
-        temporary.unlink(missing_ok=True)
         self._inbox = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC | socket.SOCK_NONBLOCK)
         self._inbox.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, RECEIVE_BUFFER_BYTES)
         self._inbox.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 1)
-        self._inbox.bind(str(temporary))
-        admit(temporary, MODE)
-        os.replace(temporary, path)
+        bind_in_place(self._inbox, loop.root.socket(RECORDS_SOCKET), MODE)
         loop.watch(self._inbox.fileno(), self._readable)
         signal.signal(signal.SIGHUP, lambda number, frame: loop.post_threadsafe(Received(Local("logd"), Reopen())))
 
