@@ -298,12 +298,15 @@ class Completion:
         if task is None:
             return  # answered twice, or after its timeout
         is_lost = isinstance(message, ConnectionOperationDone) and message.is_lost
+        is_own_error = isinstance(message, DeviceOperationDone) and message.is_own_error
         outcome = AgentResult(
             rc=message.rc,
             status="timeout" if message.timed_out else "error" if is_lost else "done",
             exit_reason=message.exit_reason,
             started_ms=task.begun_ms,
             exec_ms=message.exec_ms,
+            is_inconclusive=is_own_error,
+            is_unlaunched=is_own_error,  # a device's operations change nothing, so each can be repeated
         )
         self.on_job_ended(message.request_id, outcome)
 

@@ -69,8 +69,11 @@ class DeviceResources:
             rc = OK if result.ok else NOT_INSTALLED if result.fate == "not installed" else GENERIC_ERROR
             if register and result.ok:
                 self._started.set_started(message.device, True)
-            timed_out = result.fate == "timeout"
-            self._answer(message, rc, result.reason, timed_out=timed_out, exec_ms=result.exec_ms)
+            answer = DeviceOperationDone(
+                request_id=message.request_id, rc=rc, timed_out=result.fate == "timeout", exit_reason=result.reason,
+                exec_ms=result.exec_ms, is_own_error=result.is_own_error,
+            )  # fmt: skip
+            self._outbox.send(LRMD, answer)
 
         task = Task(
             kind="monitor", key=message.request_id, device=device, action="monitor", target="",
@@ -92,10 +95,6 @@ class DeviceResources:
             self._started.set_started(message.device, True)
         self._answer(message, OK)
 
-    def _answer(
-        self, request: DeviceOperation, rc: int, reason: str = "", *, timed_out: bool = False, exec_ms: int = 0
-    ) -> None:
-        answer = DeviceOperationDone(
-            request_id=request.request_id, rc=rc, timed_out=timed_out, exit_reason=reason, exec_ms=exec_ms
-        )
+    def _answer(self, request: DeviceOperation, rc: int, reason: str = "") -> None:
+        answer = DeviceOperationDone(request_id=request.request_id, rc=rc, exit_reason=reason)
         self._outbox.send(LRMD, answer)

@@ -16,7 +16,7 @@ from pathlib import Path
 from ha.lib.environment.files import read_environment
 from ha.lib.masking import secrets_in
 from ha.root import Root
-from ha.runner.model import End, Job
+from ha.runner.model import SHORTAGES, End, Job
 from ha.runner.output import masked, secrets_of, spooled_job
 from ha.runner.places import NO_INNER_TIMEOUTS, AgentPlaces, agent_environment, find
 from ha.runner.runners import Runners
@@ -164,7 +164,8 @@ class FenceAdapter:
             codes = EXIT_CODES if plugin is None else {}
             self._runners.start(job, lambda end: self._finish(operation, job, end, request.agent, codes))
         except (OptionError, PluginError, ClusterNameError, OSError, SpoolError) as error:
-            result = FenceAgentResult(ok=False, rc=FAILURE, fate="error", reason=str(error))
+            is_own_error = isinstance(error, OSError) and error.errno in SHORTAGES
+            result = FenceAgentResult(ok=False, rc=FAILURE, fate="error", reason=str(error), is_own_error=is_own_error)
             self._loop.finish(operation, result)
         return None
 
@@ -270,7 +271,7 @@ def _failure(end: End, fate: str, reason: str, rc: int = FAILURE) -> FenceAgentR
     output = end.stdout.decode("utf-8", "replace")
     return FenceAgentResult(
         ok=False, rc=rc, fate=fate, reason=reason, output=output, exec_ms=end.exec_ms,  # type: ignore[arg-type]
-        printed_nothing=not _last_output_line(end),
+        printed_nothing=not _last_output_line(end), is_own_error=end.is_own_error,
     )  # fmt: skip
 
 

@@ -62,6 +62,8 @@ class FenceAgentResult(msgspec.Struct, frozen=True, kw_only=True):
     exec_ms: int = 0
     printed_nothing: bool = False
     """The agent has failed without any output."""
+    is_own_error: bool = False
+    """The failure is that of stonithd or its runner, and shows nothing about the device."""
 
     @property
     def shows_power_off(self) -> bool:

@@ -7,6 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from ha.cib.language.tolerance import IN_OPERATION
+from ha.lib.machine import Local, Received
 from ha.lrm.core.emergency_stop import STOP_ORDER_WAIT_MS
 from ha.lrm.io.results import agent_result
 from ha.lrm.model.execution import AgentResult
@@ -14,6 +15,7 @@ from ha.lrm.msg import ForgetResource, GetAccount, WithdrawBeginnings
 from ha.rmd.model import STALL_TIMEOUT_MS
 from ha.rmd.msg import ResourcesStopped, StopResources
 from ha.runner.model import End
+from ha.stonith.msg import DeviceOperationDone
 from tests.unit.lrm.world import Behaviour, World, order, told
 
 OK = AgentResult(rc=0)
@@ -120,6 +122,15 @@ def test_a_restart_of_lrmd_invents_no_result(after_ms):
     assert told(node) == []
     node.then(OK, 1_100)
     assert told(node) == ["web monitor 0 done"]
+
+
+def test_a_fence_device_whose_agent_was_not_launched_has_not_failed():
+    node = Node(OK).run(order("power", "start", agent_class="stonith"))
+    for rc in (1, 1, 0):
+        done = DeviceOperationDone(request_id=node.to_stonithd.pop().request_id, rc=rc, is_own_error=rc != 0)
+        node.give(Received(Local("stonithd"), done))
+        node.advance(1_100)
+    assert told(node) == ["power start 0 done"]
 
 
 def test_waiting_operations_hold_no_slot():
