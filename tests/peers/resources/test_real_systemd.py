@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from ha.lrm.msg import OperationResult
+from ha.lrm.msg import Account, GetAccount, OperationResult
 from tests.real.support.fake_systemd import bus
 from tests.real.support.lrm_node import lrm_node
 from tests.real.support.rmd_node import alive
@@ -144,6 +144,29 @@ def test_a_start_fails_unless_the_unit_is_active(node, systemd, service, unit):
     systemd.add("web", service, unit)
     assert node.run("start", "web", "systemd").rc == 1
     assert node.run("stop", "web", "systemd").rc == 0
+
+
+@pytest.mark.parametrize("has_file", [True, False])
+def test_a_queued_start_holds_back_a_probe_and_is_cancelled_by_a_stop(node, systemd, has_file):
+    systemd.add("slow", "Type=oneshot\nExecStart=/bin/sleep 1000", "Before=web.service")
+    systemd.add("web", SLEEP)
+    for unit in ("slow.service", "web.service"):
+        systemd.call("StartUnit", "ss", unit, "replace")
+    if not has_file:
+        (systemd.units / "web.service").unlink()
+        systemd.call("Reload")
+    node.crmd.send(node.order("monitor", "web", "systemd"))
+
+    def obstacle():
+        node.crmd.send(GetAccount(serial=1))
+        return node.crmd.receive(Account).operations[0].obstacle
+
+    assert (
+        wait_for(obstacle, "the probe is retried")
+        == "web.service is in state inactive, and systemd has a job to start it"
+    )
+    assert node.run("stop", "web", "systemd").rc == 0
+    assert [job[1] for job in systemd.call("ListJobs")[0]] == ["slow.service"]
 
 
 def test_a_template_without_instance_is_not_installed(node, systemd):
