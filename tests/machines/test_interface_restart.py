@@ -43,5 +43,5 @@ def test_the_address_returns_with_its_interface(shared):
         wait_until(lambda: "vip_last_failure_0" not in status(cluster), TIMEOUT_S, every=1, what="no failure")
         assert "fail-count-vip" not in status(cluster) and len(holders(cluster)) == 1
 
-        cluster.run("n1", "ha resource delete --yes vip")
+        cluster.run("n1", "ha resource delete vip")
         cluster.run_on_all(DELETE)
