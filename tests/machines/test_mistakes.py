@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """A mistaken parameter gets at most one node fenced, and `ha` warns before it restarts a resource with one."""
 
-import json
-
 import pytest
 
 from tests.lab.hosts import wait_until
@@ -47,5 +45,5 @@ def test_a_mistake_takes_down_no_more_than_itself(shared, layer):
             cluster.run("n1", "crm_resource -r target -p tid -v 1 && " + problem["remedy"].rpartition(": ")[2])
         cluster.run("n2", "test -e /run/target")
 
-        plan = json.loads(cluster.run("n1", "ha resource set target tid=0 --dry-run --output-as json"))
-        assert "rejects the new parameters on n2: invalid tid" in plan["failed_checks"][0]
+        plan = cluster.run("n1", "ha resource set target tid=0 --dry-run")
+        assert "rejects the new parameters on n2: invalid tid" in plan
