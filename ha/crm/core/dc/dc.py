@@ -131,7 +131,7 @@ class Dc:
         self.guard = guard = StartGuard(m.local, shared, m.sbd, m.standby_writes, self.recovery)
         self.last_quorum = LastQuorum(m.local, shared, m.lease, self.properties)
         self.graph = GraphActions(
-            m.local, shared, self.dispatcher, guard, self.fencing, self.routes, self.fenced_peer, self.last_quorum
+            m.local, shared, self.dispatcher, guard, self.fencing, self.fenced_peer, self.last_quorum
         )
         self.scheduler = Scheduler(m.local, shared, m.fsm, m.scheduler_runs, self.graph, self.fencing, self.recovery)
         self.resource_requests = ResourceRequests(

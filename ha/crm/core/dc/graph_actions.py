@@ -39,7 +39,7 @@ not time out and where an abort discards it."""
 class GraphActions:
     def __init__(
         self, local: LocalState, shared: SharedParts, dispatcher: Dispatcher, guard: StartGuard, fencing: Fencing,
-        routes: Routes, fenced_peer: FencedPeer, last_quorum: LastQuorum,
+        fenced_peer: FencedPeer, last_quorum: LastQuorum,
     ) -> None:  # fmt: skip
         self._context, self._membership, self._role = local.context, local.membership, local.role
         self._configuration, self._timeline = local.configuration, local.timeline
@@ -47,8 +47,8 @@ class GraphActions:
         self._fail_counts, self._joins, self._triggers = shared.fail_counts, shared.joins, shared.triggers
         self._transition, self._actions, self._migrations = shared.transition, shared.actions, shared.migrations
         self._dispatcher, self._guard, self._fencing = dispatcher, guard, fencing
-        self._routes, self._fenced_peer, self._last_quorum = routes, fenced_peer, last_quorum
-        self._safety = SafetyRules(local, shared)
+        self._fenced_peer, self._last_quorum = fenced_peer, last_quorum
+        self._routes, self._safety = Routes(local, shared), SafetyRules(local, shared)
 
     def start(self, graph: str) -> None:
         """Start a transition."""
