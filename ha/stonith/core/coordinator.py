@@ -356,8 +356,6 @@ class Coordinator:
         """
         latest = self._cluster.incarnations.get(fenced.target, fenced.life)
         is_confirmed = fenced.device == BY_HAND and fenced.life in ("", latest)
-        if is_confirmed:
-            self._device_calls.cancel(fenced.target)
         settled = [
             request
             for request in self._requests.values()
@@ -368,6 +366,8 @@ class Coordinator:
             self._remove(request)
             for requester, request_id in request.requesters:
                 self._confirmations.send_answer(requester, request_id, replace(fenced, action=request.action))
+        if is_confirmed:
+            self._device_calls.cancel(fenced.target)
         if settled:
             self.begin_held()
 

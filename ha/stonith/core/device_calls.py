@@ -171,6 +171,7 @@ class DeviceCalls:
         self._joined = {call: joined for call, joined in self._joined.items() if not is_cancelled(call)}
         self._held = {key: held for key, held in self._held.items() if not is_cancelled(held[0])}
         self._adopted = {key: None if is_cancelled(step) else step for key, step in self._adopted.items()}
+        self._self_fencing.cancel(target)
 
     def _incarnation(self, step: RunDevice) -> str:
         """Return the target's latest known incarnation. For a remote node that is the session that the step names."""

@@ -69,6 +69,11 @@ class SelfFencing:
         wait = self._waits[step.key] = Wait(step, requester, on_end, self._outbox.now)
         self._evaluate(wait)
 
+    def cancel(self, target: str) -> None:
+        """End the waits for a target that an operator has confirmed as off. It must not be asked to reset again."""
+        for wait in [each for each in self._waits.values() if each.step.target == target]:
+            self._end(wait, f"{target} was confirmed as off")
+
     def review(self) -> None:
         """Reevaluate every wait after a membership event."""
         for wait in list(self._waits.values()):

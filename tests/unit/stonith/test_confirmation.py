@@ -7,7 +7,8 @@ import pytest
 
 from ha.lib.machine import Received, Remote
 from ha.stonith.model.execution import FenceAgentResult
-from ha.stonith.msg import BY_HAND, ConfirmFenced, FenceNode, FenceReport, RunDevice
+from ha.stonith.msg import BY_HAND, ConfirmFenced, FenceNode, FenceReport, ResetYourself, RunDevice
+from tests.unit.stonith.test_self_fencing import world as with_watchdogs
 from tests.unit.stonith.world import FAILS, OK, POWER, Behaviour, World, primitive
 
 HOSTS = {"pcmk_host_list": "n1 n2 n3"}
@@ -108,3 +109,14 @@ def test_a_late_confirmation_of_an_earlier_incarnation_cancels_nothing():
     world.nodes["n1"].give(Received(Remote("n2", "stonithd"), late[0]))
     world.advance(20_000)
     assert answers(world, "f1") == [(True, "power")]
+
+
+@pytest.mark.parametrize("confirmer", ["n1", "n2"])
+def test_a_member_is_no_longer_asked_to_reset_itself(confirmer):
+    world = with_watchdogs()
+    world.nodes["n1"].fences("n3")
+    world.advance(500)
+    confirm(world, confirmer)
+    world.advance(10_000)
+    assert sum(isinstance(each, ResetYourself) for each in world.nodes["n3"].told) == 1
+    assert answers(world, "f1") == [(True, BY_HAND)]
