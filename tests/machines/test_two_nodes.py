@@ -33,6 +33,14 @@ def await_failed_fencing(machine):
     wait_until(lambda: failed_fencings(machine) > before, TIMEOUT_S, every=0.5, what=f"{machine} fails to fence")
 
 
+def await_log_line(machine, text):
+    def count():
+        return machine.path("/var/log/heartbeat/ha-log").read_text().count(text)
+
+    before = count()
+    wait_until(lambda: count() > before, TIMEOUT_S, what=f"{machine} logs '{text}'")
+
+
 def events_since(cluster, count):
     return [(each.host, each.action, each.resource) for each in cluster.machines.events()[count:]]
 
@@ -43,6 +51,8 @@ def test_the_survivor_keeps_and_restarts_its_services_while_it_cannot_fence(shar
     with shared as cluster:
         survivor = cluster.group_node()
         (idle,) = set(cluster.nodes) - {survivor}
+        with cluster.disturbing(*cluster.nodes):
+            cluster.run(survivor, "crm_resource --resource power --set-parameter pcmk_delay_base --parameter-value 5s")
         count = len(cluster.machines.events())
         restart = [(survivor, "stop", "shop"), (survivor, "start", "shop")]
         cluster.witness.unfenceable.add(idle)
@@ -55,7 +65,10 @@ def test_the_survivor_keeps_and_restarts_its_services_while_it_cannot_fence(shar
             cluster.run(survivor, "systemctl kill --signal KILL shop")
             wait_until(lambda: len(events_since(cluster, count)) >= len(restart), TIMEOUT_S, what="shop restarts")
             assert not cluster.status(survivor)["quorum"]
+            await_log_line(cluster[survivor], "by power is delayed")
             cluster.run(survivor, f"ha fencing confirm {idle}")
+            cancelled = f"grep -q 'of {idle} by power is cancelled' /var/log/heartbeat/ha-log"
+            wait_until(lambda: not cluster[survivor].run(cancelled, check=False).returncode, TIMEOUT_S, every=0.5)
         assert cluster.status(survivor)["quorum"]
 
         with cluster.disturbing(survivor):  # the device may move
