@@ -12,6 +12,7 @@ from functools import partial
 
 from ha.corosync.io.connection import Connection
 from ha.corosync.io.libraries import ENDED, NOT_RUNNING, NotRunning
+from ha.corosync.io.memos import MemoFile
 from ha.corosync.model.api import (
     Accepted,
     AnswerShutdown,
@@ -21,6 +22,7 @@ from ha.corosync.model.api import (
     Connect,
     Disconnected,
     GroupChanged,
+    LeaveMemo,
     Listen,
     Process,
     ReadLinks,
@@ -38,7 +40,9 @@ CLOSE_TIMEOUT_S = 0.3
 
 
 class Corosync:
-    requests: tuple[type, ...] = (Connect, Listen, SendPieces, ReadVotes, ReadLinks, CancelWaitForAll, AnswerShutdown)
+    requests: tuple[type, ...] = (
+        Connect, Listen, SendPieces, ReadVotes, ReadLinks, CancelWaitForAll, AnswerShutdown, LeaveMemo,
+    )  # fmt: skip
 
     def __init__(self, warnings: tuple[str, ...] = ()) -> None:
         """`warnings` about the configuration go to the loop's log, which keeps them until logd runs."""
@@ -48,6 +52,7 @@ class Corosync:
     def open(self, loop: Loop) -> None:
         self._loop = loop
         self._thread = Threads(f"{loop.worker}-corosync", 1, loop.call_threadsafe)
+        self._memo_file = MemoFile(loop)
         for warning in self._warnings:
             loop.note("warning", warning)
 
@@ -58,6 +63,9 @@ class Corosync:
             assert attachment is None or not attachment.is_open, "already connected to corosync"
             connect = partial(Connection, self._loop.root, self._loop.node, request)
             self._thread.run(connect, partial(self._on_connected, operation))
+        elif isinstance(request, LeaveMemo):
+            self._memo_file.write(request.memo)
+            finish(None)
         elif attachment is None or not attachment.is_open:
             finish(_outcome_without_corosync(request))
         else:
@@ -71,7 +79,7 @@ class Corosync:
     def _on_connected(self, operation: str, outcome: object) -> None:
         if isinstance(outcome, Connection):
             self._attachment = Attachment(self._loop, self._thread, outcome)
-            outcome = Attached(outcome.process, outcome.first_settings)
+            outcome = Attached(outcome.process, outcome.first_settings, self._memo_file.read())
         self._finish(operation, outcome)
 
     def _finish(self, operation: str, outcome: object) -> None:

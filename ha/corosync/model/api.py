@@ -31,6 +31,14 @@ class Process(Struct, frozen=True, order=True):
     pid: int
 
 
+class Memo(Struct, frozen=True):
+    """At the time `at`, the incarnation `life` was in a ring of these nodes, and had had quorum without a gap."""
+
+    life: str
+    at: int
+    node_ids: tuple[int, ...]
+
+
 # Requests ------------------------------------------------------------------------------------------------------------
 
 
@@ -70,6 +78,12 @@ class AnswerShutdown(Struct, frozen=True):
     allow: bool
 
 
+class LeaveMemo(Struct, frozen=True):
+    """Keep this, or nothing, in memory for the worker's next Attached. It needs no corosync. Finishes with None."""
+
+    memo: Memo | None
+
+
 # Outcomes ------------------------------------------------------------------------------------------------------------
 
 
@@ -78,6 +92,7 @@ class Attached(Struct, frozen=True):
 
     process: Process
     settings: Settings
+    memo: Memo | None = None
 
 
 class Unavailable(Struct, frozen=True):

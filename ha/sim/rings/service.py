@@ -18,7 +18,8 @@ from ha.sim.rings.votequorum import Votequorum, report_quorum
 from ha.sim.world import Watcher, World
 
 REQUESTS = (
-    api.Connect, api.Listen, api.SendPieces, api.ReadVotes, api.ReadLinks, api.CancelWaitForAll, api.AnswerShutdown
+    api.Connect, api.Listen, api.SendPieces, api.ReadVotes, api.ReadLinks, api.CancelWaitForAll, api.AnswerShutdown,
+    api.LeaveMemo,
 )  # fmt: skip
 NOT_RUNNING = "corosync is not running"
 MAX_UNSENT = 500
@@ -137,6 +138,9 @@ class Corosync(Watcher):
                 connection.listen(operation)
             case api.SendPieces(pieces):
                 process.finish(operation, api.Accepted(self._send(daemon, connection, pieces)))
+            case api.LeaveMemo(memo):
+                process.host.memory[f"memo {connection.group}"] = memo
+                process.finish(operation, None)
             case api.ReadVotes():
                 self._ask(daemon, process, operation, lambda: daemon.ring and self._votequorum.count(daemon.ring))
             case api.ReadLinks():
@@ -169,7 +173,9 @@ class Corosync(Watcher):
         report_quorum(connection, daemon.ring)
         if self._chance.random() < 0.5:
             groups.report_ring(connection, daemon.ring)
-        return api.Attached(identity, self.settings)
+        memo = process.host.memory.get(f"memo {request.group}")
+        assert memo is None or isinstance(memo, api.Memo)
+        return api.Attached(identity, self.settings, memo)
 
     def _hang_up(self, daemon: Daemon, connection: Connection) -> None:
         if daemon.is_running:

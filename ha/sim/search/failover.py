@@ -146,10 +146,6 @@ class Failover(Swarm):
     def _kill(self, node: str, worker: str) -> None:
         if worker in self.cluster.node(node).processes:  # the step may have been its last, before an exit
             self.cluster.kill(node, worker)
-        if self.plan.qdevice and worker == "ccm" and node != self._lost_node:
-            # A documented limit: the new ccm cannot rule out a gap in its quorum, so half of the votes do not suffice.
-            self._allow_takeover()
-            return
         watch = SurvivorsUndisturbed(self._lost_node)
         self.world.watch(watch)
         if self.case.loss == "off":

@@ -11,6 +11,7 @@ import hashlib
 import json
 import random
 import shutil
+import signal
 
 import pytest
 
@@ -245,6 +246,26 @@ def test_the_node_that_reaches_qnetd_takes_over_from_an_isolated_one(with_device
         cluster.try_writes(cluster.lab)
         cluster.wait_for_failover(home)
         assert cluster.powered_off() == ([home.name] if fencing else [])
+
+
+@pytest.mark.release  # The gate has this failover without the restart, and the restart on the simulated corosync.
+@needs_qdevice
+def test_the_survivor_takes_over_if_its_ccm_restarts_before_qnetd_has_decided(with_device):
+    with with_device.scenario(fencing=True) as cluster:
+        home = cluster.move_to("n2")
+        survivor = cluster.other_than(home.name)
+
+        def doubts():
+            with survivor.open(cluster.stack.log) as log:
+                return log.read().count("is in doubt")
+
+        before = doubts()
+        cluster.network.partition([home.name])
+        cluster.wait(lambda: doubts() > before, "the survivor doubts its view")
+        (ccm,) = survivor.processes(f"ha-ccm {survivor.name}")
+        ccm.signal(signal.SIGKILL)
+        cluster.wait_for_failover(home)
+        assert cluster.powered_off() == [home.name]
 
 
 @needs_qdevice

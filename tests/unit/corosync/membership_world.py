@@ -35,7 +35,7 @@ class Host:
         self.cancellations = 0
         self.boot_id = "first"
         self.group = ()
-        self.machine = self.process = self.listening = None
+        self.machine = self.process = self.listening = self.memo = None
         self.has_corosync, self.is_stalled = True, False
 
     def start(self):
@@ -48,6 +48,12 @@ class Host:
         self.machine = None
         self.leave_group()
 
+    def finish_connecting(self):
+        """End the wait of a worker that was started while its corosync was stalled."""
+        self.is_stalled = False
+        self.outcomes.append(Finished(self.connecting, self.serve(api.Connect("ccm"))))
+        self.world.run()
+
     def leave_group(self):
         process, self.process = self.process, None
         self.world.tell_group(self, left=((process, "process down"),))
@@ -57,6 +63,8 @@ class Host:
             match effect:
                 case Execute(operation, api.Listen()):
                     self.listening = operation
+                case Execute(operation, api.Connect()) if self.is_stalled:
+                    self.connecting = operation
                 case Execute(operation, request):
                     self.outcomes.append(Finished(operation, self.serve(request)))
                 case Arm(timer, deadline):
@@ -72,7 +80,10 @@ class Host:
                 self.process = api.Process(self.node_id, next(self.world.serials))
                 self.world.tell_group(self)
                 self.callbacks += [api.RingChanged(self.ring.ring, self.ring.node_ids), self.ring]
-                return api.Attached(self.process, self.world.settings)
+                return api.Attached(self.process, self.world.settings, self.memo)
+            case api.LeaveMemo(memo):
+                self.memo = memo
+                return None
             case api.SendPieces() if self.is_stalled:
                 return api.Accepted(0)
             case api.SendPieces(pieces):

@@ -14,6 +14,7 @@
     wait_for_all  ending corosync's wait for a peer that is known to be down
     views       installing a view, eviction, and the events for this node's workers
     doubt       whether the installed view may be out of date
+    continuity  whether a restart of this worker may hide a gap in its quorum
     endings     incarnations that have left or were fenced
     multicast   view-synchronous messages between workers
     operators   the requests of an operator's commands

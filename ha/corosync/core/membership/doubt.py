@@ -17,6 +17,7 @@ from ha.corosync.core.membership import wire
 from ha.corosync.core.membership.context import Context
 from ha.corosync.core.membership.ring import Ring
 from ha.corosync.core.session import Session
+from ha.corosync.model.settings import Settings
 from ha.lib.machine import Instant
 
 ECHO, OVERDUE = "echo", "echo-overdue"
@@ -26,6 +27,10 @@ HUNG_DEADTIMES = 2
 def is_stale(confirmed_at: Instant, now: Instant, limit_ms: int) -> bool:
     """Return True if the latest message that came back was sent too long ago to vouch for the ring."""
     return now - confirmed_at >= limit_ms
+
+
+def hung_after_ms(settings: Settings) -> int:
+    return HUNG_DEADTIMES * settings.deadtime_ms + settings.device_wait_ms
 
 
 class Echoes:
@@ -52,8 +57,7 @@ class Echoes:
 
     def is_hung(self) -> bool:
         """Return True if nothing has come back, while this worker ran, in the time that the others wait for it."""
-        settings, since = self._ring.settings, max(self._confirmed_at, self._running_since)
-        return self._context.now - since >= HUNG_DEADTIMES * settings.deadtime_ms + settings.device_wait_ms
+        return self._context.now - max(self._confirmed_at, self._running_since) >= hung_after_ms(self._ring.settings)
 
     def on_pause(self) -> None:
         self._running_since = self._context.now

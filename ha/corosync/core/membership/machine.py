@@ -27,6 +27,7 @@ from ha.corosync.core.membership import operators, wire
 from ha.corosync.core.membership.absent_peer import AbsentPeer
 from ha.corosync.core.membership.agreement import Agreement
 from ha.corosync.core.membership.context import Context
+from ha.corosync.core.membership.continuity import Continuity
 from ha.corosync.core.membership.doubt import Echoes
 from ha.corosync.core.membership.endings import Endings
 from ha.corosync.core.membership.last_man import LastManClaim, is_withholding
@@ -82,6 +83,7 @@ class Membership:
         self._session = Session(context, wire.GROUP, follows_quorum=True)
         self._endings = Endings(context, self.views)
         self._absent_peer = AbsentPeer(context, self.views)
+        self._continuity = Continuity(context, self.views)
         self._claim = LastManClaim(context)
         self._wait_for_all = WaitForAll(context, self.views)
         self._multicaster = Multicaster(context)
@@ -155,6 +157,7 @@ class Membership:
         connection = self._connection
         if connection is None:
             self._review_without_corosync()
+            self._continuity.review_without_corosync()
             self._prover.advance(None)
             return
         if not connection.is_hung and connection.echoes.is_hung():
@@ -171,6 +174,7 @@ class Membership:
                 self._multicaster.advance(view.id, connection.echoes.send)
             elif is_withholding(self.context, connection.ring):
                 self._deliver_locally()
+        self._continuity.review(connection.ring, is_settled=connection.agreement.is_settled)
         self._absent_peer.review(connection.ring, connection.agreement)
         self._wait_for_all.review(connection.ring)
         self._prover.advance(None if connection.is_hung else connection.echoes)
@@ -192,7 +196,8 @@ class Membership:
 
     def _on_session_event(self, news: SessionEvent) -> None:
         match news:
-            case api.Attached(process, settings):
+            case api.Attached(process, settings, memo):
+                self._continuity.on_attached(memo, settings)
                 ring = Ring(process, settings)
                 echoes = Echoes(self.context, self._session, ring)
                 agreement = Agreement(self.context, ring, echoes, self.views, self._endings, self._initdead_ms)
@@ -213,6 +218,7 @@ class Membership:
                 connection.agreement.on_group(news)
             case api.RingChanged():
                 connection.agreement.on_ring(news)
+                self._continuity.on_ring(connection.ring)
             case api.QuorumChanged():
                 connection.ring.quorum, connection.wants_votes = news, True
             case api.SettingsChanged(settings):

@@ -23,7 +23,7 @@ class Views:
         """The nodes that an operator has declared to be off since the last view."""
         self._synchronized: ViewId | None = None
         self.is_current = False
-        """See `Standing.is_current`. It is not saved, because a restart may hide a gap."""
+        """See `Standing.is_current`. A restart may hide a gap, so only `continuity` restores it."""
 
     @property
     def announced(self) -> View | None:
