@@ -169,7 +169,6 @@ def _start(root: Root, *, foreground: bool, takeover: str | None) -> int:
     watchdog = read_apphbd_settings(root).watchdog_device if takeover is None else ""
     configuration = _read_stanzas(root, foreground=foreground, takeover=takeover is not None)
     if takeover is None and former is None:
-        (root.run_dir / STOP_ASKED).unlink(missing_ok=True)
         if pidfile.holder(root.run_dir / "rmd.pid") is None:
             check_space(root)
             refuse_shared_watchdog(root, watchdog)
@@ -315,6 +314,7 @@ def _serve(
     """Run the supervisor until the node stops, and return the exit status. A reload does not return."""
     setproctitle(f"ha-rmd {node}")
     if takeover is None and former is None:
+        (root.run_dir / STOP_ASKED).unlink(missing_ok=True)  # under the lock: see `leave_stop_request`
         discard_leftovers(root)
     if takeover is None:
         with contextlib.suppress(OSError):  # a full /run: then the host's name must not change

@@ -118,6 +118,17 @@ def test_a_stop_during_a_takeover_stops_the_node(manager, moment):
     assert_stopped_cleanly(manager.node)
 
 
+def test_a_stop_while_systemd_waits_to_restart_the_unit_stops_the_node(manager):
+    unit = manager.folder / "heartbeat.service"
+    unit.write_text(f"{unit.read_text()}RestartSec=1h\n")  # the real wait is too short to hit
+    assert manager.run("systemctl daemon-reload").returncode == 0
+    os.kill(start(manager), signal.SIGKILL)
+    wait_for(lambda: manager.show("SubState") == "auto-restart" and "a new rmd" in manager.node.log(), "systemd waits")
+    assert manager.run("systemctl stop heartbeat").returncode == 0
+    wait_for(lambda: not (manager.node.root.run_dir / "rmd.pid").exists(), "the new rmd stops")
+    assert_stopped_cleanly(manager.node)
+
+
 def test_a_takeover_alone_stops_nothing_even_with_a_broken_configuration(manager):
     first = start(manager)
     (manager.node.root.config_dir / "apphbd.cf").write_text("half a line\n")
