@@ -140,12 +140,6 @@ class Survivor(Watcher):
         """Report a fault of a worker or a disk, which may delay the node's work, but is no reason to stop anything."""
         self._disturbed_us, self._is_delayed = max(self._disturbed_us, until_us), True
 
-    def on_lost_record(self) -> None:
-        """Report a restart of crmd or ccm. The node then cannot know that it had what is stopped at this moment."""
-        agents = self.node.agents
-        busy = {call.resource_id for call, _ in agents.running.values() if call.operation != "monitor"}
-        self.release(name for name in self._failed if name in busy or agents.state(name) != self._had.get(name))
-
     def powered_off(self, node: Node) -> None:
         self._has_ended |= node is self.node
 

@@ -192,13 +192,10 @@ class Outage:
     def _kill_worker(self) -> None:
         worker = self._chance.choice(sorted(set(self._node.processes) - {"rmd"}))
         self._delay(0)
-        if worker in ("crmd", "ccm"):
-            self._check.on_lost_record()
         self._cluster.kill(self._node.name, worker)
 
     def _reload(self) -> None:
         self._delay(0)
-        self._check.on_lost_record()
         worker_faults.reload(self._cluster, self._node)
 
     def _fail_disk(self) -> None:
