@@ -152,7 +152,7 @@ class Machine(Host):
         """Move /var to an ext4 file system of its own, and reboot. `disk` no longer shows its files."""
         image = self.disk.with_name("var.ext4")
         self.run("journalctl --relinquish-var")
-        subprocess.run(["mke2fs", "-q", "-t", "ext4", "-d", self.path("/var"), image, f"{VAR_MB}M"], check=True)
+        subprocess.check_output(["mke2fs", "-q", "-t", "ext4", "-d", self.path("/var"), image, f"{VAR_MB}M"])
         self.reboot()
 
     def freeze_var(self) -> None:
