@@ -19,6 +19,8 @@ class Computer(ABC):
         self.is_held_off = False
         """The operator keeps the machine off: not even a fence device can switch it on."""
         self.boot_us = BOOT_US
+        self.why_off = ""
+        """The cause of the latest loss of power."""
         self._env = env
 
     @property
@@ -63,6 +65,7 @@ class Computer(ABC):
             return
         self._env.log(self.name, "power", f"off ({why})")
         self.host.powered = self.host.paused = False
+        self.why_off = why
         self.agents.power_lost()
         self._on_power_loss()
 

@@ -68,6 +68,15 @@ class PartialFailures(Swarm):
         self.world.run_for(journal.MAX_RETRY_MS + 1_000)
         super()._heal()
 
+    def _take_nodes_back(self) -> None:
+        """Also delete a node that is only in the CIB, where an operator's late change of its attributes has put it."""
+        if self.plan.newcomers:
+            first, *_ = members = self.counted()
+            for name in sorted(set(self.cluster.node_ids(first)) - set(members)):
+                self.world.log(first, "operator", f"delete {name}: {self.cluster.change_nodes('delete', name, first)}")
+                self._settle(resources=False)
+        super()._take_nodes_back()
+
     def _hold_up_recoveries(self) -> None:
         plan = self.plan
         fencing_ms = FENCING_MS if plan.fencing or (plan.watchdog_ms and plan.watchdogs_fence) else None

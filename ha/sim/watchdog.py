@@ -17,6 +17,7 @@ from ha.sim.host import Host
 
 INTERVAL_US = SECOND
 """The interval at which the watchdog is fed: the default of apphbd.cf."""
+EXPIRED = "reset by its watchdog"
 
 
 class SimulatedWatchdog:
@@ -71,7 +72,7 @@ class SimulatedWatchdog:
 
     def _expired(self) -> None:
         if self._host.is_up_since(self._boot):
-            self._power_cycle("reset by its watchdog")
+            self._power_cycle(EXPIRED)
 
     def _write_log(self) -> None:
         for effect in self._outbox.take():

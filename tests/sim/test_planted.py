@@ -7,7 +7,7 @@ from functools import cache
 
 import pytest
 
-from ha.sim.plan import ARBITER_SEEDS, PAIR_SEEDS, PARTIAL_SEEDS, PLANNED_STOP_SEEDS, ROUND_SEEDS
+from ha.sim.plan import ARBITER_SEEDS, PAIR_SEEDS, PARTIAL_SEEDS, PLANNED_ACTION_SEEDS, PLANNED_STOP_SEEDS, ROUND_SEEDS
 from ha.sim.rounds import swarm_for
 from ha.sim.stack import make_world, swarm_configuration
 from ha.sim.swarm import Result
@@ -44,7 +44,7 @@ def passes_without_a_bug(seed: int, cluster_layer_only: bool) -> bool:
 def test_the_swarm_finds_the_planted_bug(plant: Plant) -> None:
     """Some seed violates the expected guarantee with the bug, and passes without it."""
     found: list[str] = []
-    starts = (1, ROUND_SEEDS, PARTIAL_SEEDS, PAIR_SEEDS, ARBITER_SEEDS, PLANNED_STOP_SEEDS)
+    starts = (1, ROUND_SEEDS, PARTIAL_SEEDS, PAIR_SEEDS, ARBITER_SEEDS, PLANNED_STOP_SEEDS, PLANNED_ACTION_SEEDS)
     first = max(start for start in starts if start <= plant.likely)
     for seed in (plant.likely, *range(first, first + plant.seeds)):
         result = run(seed, cluster_layer_only=plant.cluster_layer_only, wrap=plant.wrap)

@@ -16,8 +16,10 @@ from ha.sim.plan import (
     BLOCKING_SEEDS,
     GIVING_UP_SEEDS,
     LONG_PARTITION_SEEDS,
+    MIXED_SEEDS,
     PAIR_SEEDS,
     PARTIAL_SEEDS,
+    PLANNED_ACTION_SEEDS,
     PLANNED_STOP_SEEDS,
     POWER_OFF_SEEDS,
     RAPID_CHANGE_SEEDS,
@@ -45,6 +47,8 @@ LATER_KINDS = (
     PAIR_SEEDS,
     ARBITER_SEEDS,
     PLANNED_STOP_SEEDS,
+    MIXED_SEEDS,
+    PLANNED_ACTION_SEEDS,
 )
 
 FOUND = (
@@ -101,6 +105,9 @@ FOUND = (
     16000218,  # the simulator's own fault: it expected an alarm before a long deadtime had passed
     18000081,  # a node was reloaded just before it lost its peer, and could not gain quorum any more
     18000201,  # a fence device was tested within the deadtime of a dead node, and its mapping counted as wrong
+    21000018,  # the simulator's own fault: its operator left a node in the CIB that was never added
+    22000003,  # in a stop of all nodes, the idle ones left first, and the last was reset during its slow stop
+    22000036,  # the survivor of a pair was reset by its watchdog while a slow device fenced its peer
 )
 
 

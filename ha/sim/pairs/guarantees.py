@@ -18,6 +18,7 @@ from ha.sim.node import Node
 from ha.sim.pairs.setup import NODES, Pair
 from ha.sim.plan import REPLICA
 from ha.sim.process import Process
+from ha.sim.watchdog import EXPIRED
 from ha.sim.world import Violation, Watcher, World
 
 KEEPS, PROOF, STOPS, RACE = "survivor", "takeover without proof", "stop without quorum", "needless wait"
@@ -141,6 +142,9 @@ class Survivor(Watcher):
         self._disturbed_us, self._is_delayed = max(self._disturbed_us, until_us), True
 
     def powered_off(self, node: Node) -> None:
+        """Without a tie-breaker the peer never has the quorum to rely on a watchdog, so that reset helps nobody."""
+        if node is self.node and self.is_watched and node.why_off == EXPIRED and not self._pair.has_tie_breaker:
+            raise Violation(KEEPS, f"the watchdog resets {node.name}, which is healthy")
         self._has_ended |= node is self.node
 
     def carrying_out(self, process: Process, effect: Effect) -> None:

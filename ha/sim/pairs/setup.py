@@ -64,11 +64,12 @@ class Pair(Struct, frozen=True):
     @property
     def needs_proof(self) -> bool:
         """True if only a fence device or an operator lets a node take over from its peer."""
-        return not (self.has_tie_breaker or self.has_watchdogs or self.may_run_twice)
+        return not (self.has_tie_breaker or self.may_run_twice)
 
     def keeps_resources(self, node: str) -> bool:
         """Return True if the peer cannot take over while this node runs, so that it has no reason to stop anything."""
-        is_safe = self.means in ("power", "none") or (self.means == "power or storage" and node != "n1")
+        is_safe = self.means in ("power", "power or watchdog", "none")
+        is_safe |= self.means == "power or storage" and node != "n1"
         return is_safe and not self.has_tie_breaker and self.policy != "ignore"
 
     def stops_resources(self, node: str) -> bool:
