@@ -5,8 +5,11 @@ from __future__ import annotations
 
 import pytest
 
+from ha.sim.cluster import Cluster
+from ha.sim.configuration import to_xml
+from ha.sim.stack import make_world
 from ha.stonith.msg import FenceNode
-from tests.sim.fence_races import Split, fenced_nodes
+from tests.sim.fence_races import NODES, Split, fenced_nodes
 from tests.sim.planted import Plant
 from tests.sim.planted_pairs import Misinformed
 
@@ -40,3 +43,23 @@ def test_only_one_node_is_fenced(split, layer):
 @pytest.mark.parametrize(("bug", "split"), [(GamblingStonith, SPLITS[0]), (EagerStonith, SPLITS[-1])])
 def test_without_its_lead_the_winner_is_fenced_too(bug, split):
     assert fenced_nodes(split, wrap=Plant(bug.__name__, bug, "").wrap) == 2
+
+
+def running_after_pause(paused, seed):
+    """Pause a node of a pair beyond deadtime, resume it while its peer waits to fence it, and return who still runs."""
+    world = make_world(NODES, {}, seed)
+    cluster = Cluster(world)
+    cluster.start(NODES)
+    cluster.run_until_idle()
+    cluster.configure("n1", to_xml([f"primitive fence stonith:fence_switch params pcmk_delay_base={paused}:10s"]))
+    cluster.run_until_idle()
+    cluster.node(paused).pause()
+    world.run_for(world.chance("pause").randrange(2_000, 5_000))
+    cluster.node(paused).resume()
+    world.run_for(12_000)
+    return [node.name for node in cluster.powered()]
+
+
+@pytest.mark.parametrize(("paused", "seed"), [("n1", 4), ("n2", 1)])
+def test_a_node_that_resumes_does_not_fence_the_peer_that_it_hears(paused, seed):
+    assert running_after_pause(paused, seed) == NODES

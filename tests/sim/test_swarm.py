@@ -108,6 +108,7 @@ FOUND = (
     21000018,  # the simulator's own fault: its operator left a node in the CIB that was never added
     22000003,  # in a stop of all nodes, the idle ones left first, and the last was reset during its slow stop
     22000036,  # the survivor of a pair was reset by its watchdog while a slow device fenced its peer
+    22000076,  # one of two nodes resumed after a pause, and fenced the healthy peer that it already heard again
 )
 
 

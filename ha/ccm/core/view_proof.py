@@ -9,6 +9,9 @@ and has promised no view without the sender since. Once a quorum has vouched, ev
 promise of one of those members, so none that lacks this node was installed before that time. Half of the nodes with a
 tie-breaker's grant, or a view without quorum, need all their members.
 
+A view without quorum gets no proof while another node is joining it. One of two nodes that resumes after a pause is
+alone for some milliseconds, and would otherwise fence the healthy peer that it already hears again.
+
 Nothing is sent unless a worker asks.
 """
 
@@ -113,6 +116,8 @@ class ViewProver:
             self._ask_members(view)
 
     def _answer_workers(self, view: View) -> None:
+        if not view.quorate and not set(self._context.links.group()) <= set(view.names()):
+            return
         if (since := next(self._proven_times(view), None)) is None:
             return
         for worker in [worker for worker, wanted in self._wanted.items() if wanted <= since]:
