@@ -6,6 +6,7 @@ Without the file, a restarted rmd and apphbd would feed the watchdog of a node t
 
 from __future__ import annotations
 
+import errno
 from pathlib import Path
 
 from ha.lib import whole_file
@@ -24,11 +25,22 @@ def path(root: Root) -> Path:
 
 
 def keep(root: Root, until: Instant | None) -> None:
-    """Save the lease, or remove the file if `until` is None. Raises OSError."""
+    """Save the lease, or remove the file if `until` is None. Raises OSError.
+
+    If /run is full, the file is overwritten in place. A new apphbd would take an old lease for lapsed, and reset the
+    node.
+    """
     if until is None:
         path(root).unlink(missing_ok=True)
-    else:
-        whole_file.replace(path(root), f"{kernel_boot_id()} {until}\n".encode(), durable=False)
+        return
+    data = f"{kernel_boot_id()} {until}\n".encode()
+    try:
+        whole_file.replace(path(root), data, durable=False)
+    except OSError as error:
+        if error.errno != errno.ENOSPC or not path(root).exists():
+            raise
+        with path(root).open("r+b", buffering=0) as file:
+            file.write(data.ljust(MAX_BYTES))
 
 
 def load(root: Root) -> Instant | None:

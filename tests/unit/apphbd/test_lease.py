@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import errno
 from pathlib import Path
 
 import pytest
@@ -13,6 +14,7 @@ from ha.apphbd.core.machine import build
 from ha.apphbd.io import lease_file
 from ha.apphbd.model import End
 from ha.apphbd.msg import LEASE_MS, Beat, Expect, Lease, LeaseLapsed, ShuttingDown, Watchdog
+from ha.lib import whole_file
 from ha.lib.machine import (
     Arm,
     Disarm,
@@ -202,3 +204,18 @@ def test_the_lease_file_round_trips_and_is_validated(tmp_path: Path) -> None:
     lease_file.keep(root, None)
     lease_file.keep(root, None)
     assert lease_file.load(root) is None
+
+
+def test_a_renewal_is_saved_without_free_space(tmp_path, monkeypatch):
+    def fail(*_, **__):
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    root = Root(str(tmp_path))
+    root.run_dir.mkdir(parents=True)
+    lease_file.keep(root, 10_000)
+    monkeypatch.setattr(whole_file, "replace", fail)
+    lease_file.keep(root, 9_999)
+    assert lease_file.load(root) == 9_999
+    lease_file.keep(root, None)
+    with pytest.raises(OSError, match="No space"):
+        lease_file.keep(root, 11_000)
