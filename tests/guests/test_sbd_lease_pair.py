@@ -58,3 +58,21 @@ def test_pacemaker_takes_the_cluster_back_and_answers_the_same_sbd(pair: Resume,
         cluster.run("n1", "ha cluster hand-back")
         cluster.guests.run_on_all("pidof pacemakerd")
         cluster.lose_disk("n2")
+
+
+def test_under_long_host_names_a_pair_outlives_a_failing_and_a_hanging_disk(tmp_path: Path) -> None:
+    """This pair is not adopted. sbd has the hosts' names, and keeps them from its start."""
+    (folder := tmp_path / "saved").mkdir()
+    resume = sbd_lease.saved_cluster(
+        folder, ("n1", "n2"), "SBD_SYNC_RESOURCE_STARTUP=no", is_adopted=False, domain="example.org"
+    )
+    with resume(tmp_path) as cluster, sbd_lease.undisturbed(cluster.guests):
+        cluster.run("n1", "hostname renamed")
+        cluster.lose_disk("n1")
+        cluster.lose_disk("n2", hanging=True)
+        cluster.guests.run_on_all(f"sleep {2 * sbd_lease.WATCHDOG_S}")
+        assert "cannot read the fencing disk on n1, n2" in " ".join(cluster.run("n1", "ha status").split())
+        assert "the disk /dev/vda hangs" in " ".join(cluster.run("n2", "ha config check 2>&1 || true").split())
+        assert cluster.run("n2", "ps -C sbd -o stat= | grep -c ^D").strip() == "1", "only the watcher may hang"
+        cluster.repair_disk()
+        cluster.run("n1", "while ha fencing status | grep 'cannot read'; do sleep 2; done")
