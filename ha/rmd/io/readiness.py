@@ -79,8 +79,8 @@ class Readiness:
             return
         missing = [worker for worker in starting if worker.state != ProcessStates.RUNNING]
         if self._is_fresh and (needed := next(filter(_is_needed, missing), None)) is not None:
-            if _is_in_first_start(needed) and clock.now() < self._begun + self._stall_timeout_ms:
-                self.due = self._begun + self._stall_timeout_ms
+            if _is_in_first_start(needed) and clock.now() < needed.forked_at + self._stall_timeout_ms:
+                self.due = needed.forked_at + self._stall_timeout_ms
             else:
                 self._fail_for(needed)
             return
