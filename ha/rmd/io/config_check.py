@@ -8,6 +8,7 @@ node its workers, and could interrupt its services.
 from __future__ import annotations
 
 import contextlib
+import errno
 import os
 import re
 import signal
@@ -23,7 +24,7 @@ from ha.apphbd.io.watchdog_check import check_device, check_watchdog
 from ha.lib import system_calls
 from ha.lib.directives import ConfigError
 from ha.rmd.io.configuration import read_settings
-from ha.rmd.io.directories import DirectoryError, check_root_name, check_space, prepare, stanzas
+from ha.rmd.io.directories import DirectoryError, cannot_write, check_root_name, check_space, prepare, stanzas
 from ha.rmd.io.layer import check_layer
 from ha.rmd.io.loading import LoadError, load
 from ha.rmd.io.options import RootOptions, write_configuration
@@ -122,16 +123,21 @@ def _workers(root: Root) -> Iterator[tuple[str, WorkerFunction]]:
 def _scratch_directory(root: Root) -> Iterator[str]:
     """Yield a temporary directory that is also tempfile's default meanwhile, because supervisor asks for that.
 
-    On a read-only system only the run directory is writable, or its parent before the first start.
+    On a read-only system only the run directory is writable, or its parent before the first start. Raises
+    DirectoryError if that is full.
     """
     parent = next((path for path in (root.run_dir, root.run_dir.parent) if os.access(path, os.W_OK)), None)
     default = tempfile.tempdir
-    with tempfile.TemporaryDirectory(dir=parent) as place:
-        tempfile.tempdir = place
-        try:
+    try:
+        with tempfile.TemporaryDirectory(dir=parent) as place:
+            tempfile.tempdir = place
             yield place
-        finally:
-            tempfile.tempdir = default
+    except OSError as error:
+        if error.errno != errno.ENOSPC:
+            raise
+        raise cannot_write(parent or root.run_dir, error) from error
+    finally:
+        tempfile.tempdir = default
 
 
 def refused(root: Root) -> bool:

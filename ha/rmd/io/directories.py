@@ -84,14 +84,14 @@ def prepare(root: Root, *, takeover: bool = False) -> None:
                 _change_owner(path, *owner, whole=path not in (root.run_dir, root.state_dir))
         except OSError as error:
             if error.errno in _FULL:
-                raise _cannot_write(path, error) from error
+                raise cannot_write(path, error) from error
             who = pwd.getpwuid(os.geteuid()).pw_name
             raise DirectoryError(
                 f"{path} cannot be created or used by {who}: {error.strerror}; run rmd as root, or give --root a "
                 "directory of your own"
             ) from error
         if os.statvfs(path).f_flag & os.ST_RDONLY:
-            raise _cannot_write(path, OSError(errno.EROFS, os.strerror(errno.EROFS)))
+            raise cannot_write(path, OSError(errno.EROFS, os.strerror(errno.EROFS)))
         if not os.access(path, os.W_OK | os.X_OK):
             raise DirectoryError(f"{path} is not writable: run rmd as its owner, or give --root another directory")
     _prepare_for_agents(root)
@@ -110,10 +110,10 @@ def check_space(root: Root) -> None:
         with tempfile.TemporaryFile(dir=root.state_dir) as probe:
             probe.write(os.urandom(START_SPACE_BYTES))  # a file system may compress zeros
     except OSError as error:
-        raise _cannot_write(root.state_dir, error) from error
+        raise cannot_write(root.state_dir, error) from error
 
 
-def _cannot_write(path: Path, error: OSError) -> DirectoryError:
+def cannot_write(path: Path, error: OSError) -> DirectoryError:
     remedy = "free space on that disk" if error.errno in _FULL else "repair that disk, and mount it writable"
     return DirectoryError(
         f"cannot write in {path}: {error.strerror}. The workers cannot start without storing their state there; "

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from ha.lib import whole_file
+from ha.lib.directives import ConfigError
 from ha.rmd.daemon import _read_stanzas
 from ha.rmd.io.config_check import verify
 from ha.rmd.io.directories import DirectoryError
@@ -56,3 +57,5 @@ def test_rmd_is_replaced_even_if_the_run_directory_is_full(tmp_path: Path, monke
     monkeypatch.setattr(whole_file, "replace", no_room)
     assert _read_stanzas(root, foreground=True, takeover=True) == configuration
     assert str(root.supervisor_dir) in configuration.read_text()
+    with pytest.raises(ConfigError, match=f"cannot write in {root.run_dir}: No space left on device"):
+        verify(root)
