@@ -159,6 +159,8 @@ class ForgetResource(Message, frozen=True, kw_only=True):
     resource_id: str
     user_data: str = ""
     node: str = ""
+    is_final: bool = False
+    """The resource is no longer configured, so no probe will follow, and no node will start it."""
 
 
 class Forgotten(Message, frozen=True, kw_only=True):

@@ -4,6 +4,7 @@
 import pytest
 
 from ha.attrd.msg import UpdateAttribute, Updated
+from ha.cib.msg import Write
 from ha.sim.agents import Misbehaviour
 from ha.sim.verdicts import Verdicts
 from tests.scenarios.watchdog_cluster import WAIT_S, WithWatchdogs
@@ -191,3 +192,21 @@ def test_without_self_fencing_no_node_waits():
     cluster.stop(["n1", "n2", "n3"])
     cluster.run(2)
     assert cluster.running() == ["n1"]
+
+
+@pytest.mark.parametrize("is_deleted", [True, False])
+def test_a_resource_without_a_probe_counts_as_active_only_until_it_is_deleted(is_deleted):
+    cluster = WithWatchdogs(3, "n3")
+    never = '<rsc_location id="never" rsc="web" node="n3" score="-INFINITY" resource-discovery="never"/>'
+    cluster.change("primitive web ocf:heartbeat:Dummy meta is-managed=false")
+    cluster.configure("n1", f"<configuration><constraints>{never}</constraints></configuration>")
+    cluster.clean_up("web", "n1", only_failed=False)
+    cluster.run_until_idle()
+    if is_deleted:
+        for xpath in ("/cib/configuration/constraints/*", "/cib/configuration/resources/*"):
+            cluster.write("n1", Write(request_id=cluster.request_id(), operation="delete-all", xpath=xpath))
+        cluster.run_until_idle()
+    cluster.cut("n3", "n1")
+    cluster.cut("n3", "n2")
+    cluster.run(WAIT_S)
+    assert cluster.resets() == ([] if is_deleted else ["n3"])

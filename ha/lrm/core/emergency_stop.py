@@ -77,13 +77,16 @@ class EmergencyStop:
         self._is_second_round = False
         self._failed: list[str] = []
 
-    def before_cleanup(self, resource_id: str) -> None:
+    def before_cleanup(self, resource_id: str, *, is_final: bool = False) -> None:
         """Save a request that would stop the resource, if it may be active when its history is deleted.
 
-        A cleanup does not stop a resource. It counts as active until a later operation shows its state.
+        A cleanup does not stop a resource. It counts as active until a later operation shows its state, or
+        until a final cleanup.
         """
-        queue = self._resources.queues.get(resource_id)
-        if queue is None or (resource_id in self._resources.fallback_stops and queue.last is None):
+        queue, kept = self._resources.queues.get(resource_id), self._resources.fallback_stops.get(resource_id)
+        if is_final and queue is None and kept is not None and not kept.resource.is_connection:
+            self._resources.discard_fallback_stop(resource_id)
+        if queue is None or (kept is not None and queue.last is None):
             return
         if held_connection(queue):
             stop = _make_request(queue, "stop")

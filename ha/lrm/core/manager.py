@@ -233,7 +233,7 @@ class ResourceManager:
             case ForgetResource() if self._emergency_stop.has_begun:
                 pass  # a resource that is being stopped keeps its history; the crmd asks again
             case ForgetResource() if sender == CRMD:
-                self._emergency_stop.before_cleanup(message.resource_id)
+                self._emergency_stop.before_cleanup(message.resource_id, is_final=message.is_final)
                 self._cleanup.forget(message)
                 self._drills.forget(message.resource_id)
             case RunOperation() if sender == CRMD:

@@ -12,7 +12,7 @@ The deletion itself can take minutes, because it waits for a running operation o
 
 from __future__ import annotations
 
-from collections.abc import Container
+from collections.abc import Callable, Container
 from typing import NamedTuple
 
 from ha.cib.language.history import parse_transition_key
@@ -31,6 +31,7 @@ class _Deletion(NamedTuple):
     member: str
     last_transition: int
     """The number of the last transition that began before the deletion."""
+    is_final: bool
 
 
 class Cleanups:
@@ -52,19 +53,28 @@ class Cleanups:
     def is_pending_on(self, member: str) -> bool:
         return bool(self._on_node(member))
 
-    def request(self, node: str, resource_id: str, remote_node: str = "") -> None:
+    def request(self, node: str, resource_id: str, remote_node: str = "", *, is_final: bool = False) -> None:
         """Delete a history of the member `node`, or of a remote node to which it is connected."""
         assert len(self._pending) < MAX_PENDING, "too many pending cleanups"
         key = f"clean-up-{self._context.new_request_id()}"
-        request = ForgetResource(resource_id=resource_id, user_data=key, node=remote_node)
+        request = ForgetResource(resource_id=resource_id, user_data=key, node=remote_node, is_final=is_final)
         self._pending[key] = (node, request)
         self._delete(node, request)
+
+    def finish_deleted(self, members: Container[str], is_configured: Callable[[str], bool]) -> None:
+        """Repeat the cleanups of resources that have left the configuration without a probe. The DC must be idle.
+
+        A node counts such a resource as active until its next probe, so its watchdog would reset it without quorum.
+        """
+        for (node, resource_id), deletion in list(self._deletions.items()):
+            if node in members and not deletion.is_final and not is_configured(resource_id.partition(":")[0]):
+                self.request(node, resource_id, is_final=True)
 
     def _delete(self, member: str, request: ForgetResource) -> None:
         """Send a request and delete the history in the status. A node may carry out a repeated request again."""
         node = request.node or member
         self._history.clear_resource(node, request.resource_id)
-        self._deletions[node, request.resource_id] = _Deletion(member, self._transitions.latest)
+        self._deletions[node, request.resource_id] = _Deletion(member, self._transitions.latest, request.is_final)
         self._unacknowledged.add(request.user_data)
         self._courier.add(member, request.user_data, request)
 

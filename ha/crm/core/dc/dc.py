@@ -402,6 +402,11 @@ class Dc:
             self.last_quorum.on_graph(message.graph)
         if member.fsm.state == "S_IDLE":
             self.guard.on_idle()
+        self._finish_cleanups()
+
+    def _finish_cleanups(self) -> None:
+        if self._member.fsm.state == "S_IDLE":
+            self.cleanups.finish_deleted(self.joins.confirmed_members(), self._member.configuration.current.has)
 
     def on_action_request(self, request: RequestAction) -> None:
         self.stalls.on_action_request()
@@ -439,6 +444,7 @@ class Dc:
         if self.history.has_missing_monitor():
             self.triggers.request_run("a recurring operation has ended with a change of role")
         self.scheduler.on_transition_done(message)
+        self._finish_cleanups()
 
     # Programs, local workers and timers ------------------------------------------------------------------------------
 
