@@ -63,8 +63,9 @@ def self_test(
     The command prints what has passed, has failed and was not checked, and exits with 1 if a check has failed. If it
     is interrupted, run it again.
     """
-    shell = shell_of(root, root.node_name(), "self-test")
-    members = _members(nodes, shell.own)
+    members = [plan.read_node(text) for text in nodes]
+    shell = shell_of(root, plan.name_among([each.name for each in members], root.node_name()), "self-test")
+    _check_members(members, shell.own)
     if fencing is not None:
         _check_fencing_file(root, fencing, members)
     settings = Settings(layer, profile or ("vm" if virtual_platform(Path("/")) else "default"), fencing, boot_timeout)
@@ -92,12 +93,10 @@ def self_test(
         raise ClientError(Exit.ERROR, text, "See docs/howto/self-test.md#when-a-check-fails")
 
 
-def _members(nodes: Sequence[str], own: str) -> list[Node]:
-    members = [plan.read_node(text) for text in nodes]
+def _check_members(members: Sequence[Node], own: str) -> None:
     if len(members) != 2 or own not in (each.name for each in members):
         raise PlanError(f"the self-test needs two machines, of which this one, {own}, is one: ", "give --node for each")
     plan.check_nodes(members)
-    return members
 
 
 def _check_fencing_file(root: Root, path: Path, members: Sequence[Node]) -> None:
