@@ -123,7 +123,7 @@ def test_no_node_is_reset_when_the_disk_fails_for_all():
     assert cluster.status().sbd_lease_obstacles == dict.fromkeys(cluster.names, "")
     cluster.lose_disk("n1", "n2", "n3")
     cluster.play("run 30 s\nkill n1 stonithd\nrun 15 s\nkill n2 ccm\nrun 15 s\nfreeze n3 heartbeat\nrun 15 s")
-    assert [each.node for each in cluster.status().findings if "cannot read the disk" in each.what] == cluster.names
+    assert [each.node for each in cluster.status().findings if "cannot read the disk of" in each.what] == cluster.names
     cluster.play("delete //primitive[@id='disk']\nrun 30 s\nexpect web on n3")
     assert cluster.resets == []
 
