@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Generator
-from typing import Any
+from typing import Any, ClassVar
 
 from msgspec import Struct
 
@@ -33,7 +33,6 @@ NOT_ON_THE_BUS = tuple(
     for name in ("ServiceUnknown", "NameHasNoOwner", "TimedOut", "Timeout", "Disconnected", "Spawn.ChildExited")
 )
 """The bus's errors for a call that it could not deliver to systemd."""
-OVERLOADED = tuple(f"org.freedesktop.DBus.Error.{name}" for name in ("NoMemory", "LimitsExceeded"))
 DISK_FULL = "org.freedesktop.systemd1.DiskFull"
 """systemd refuses a reload unless 16 MB are free in /run."""
 ALREADY_SUBSCRIBED = "org.freedesktop.systemd1.AlreadySubscribed"
@@ -61,7 +60,7 @@ class BusFailure(Struct, frozen=True):
     """The dialogue's timeout has passed."""
     absent: bool = False
     """This node has no system bus, and therefore no systemd."""
-    is_unanswered: bool = False
+    is_unanswered: ClassVar[bool] = False
     """systemd could not be reached, or has not answered. That shows nothing about the unit."""
 
 

@@ -22,7 +22,7 @@ import time
 from collections import OrderedDict
 from collections.abc import Callable, Generator
 from pathlib import Path
-from typing import Any, Protocol
+from typing import Any, ClassVar, Protocol
 
 from jeepney import DBusAddress, HeaderFields, Message, MessageType, new_method_call
 from jeepney.auth import BEGIN, AuthenticationError, Authenticator
@@ -35,7 +35,6 @@ from ha.lrm.core.unit_steps import (
     MANAGER_PATH,
     NO_REPLY,
     NOT_ON_THE_BUS,
-    OVERLOADED,
     Ask,
     AwaitJob,
     AwaitReload,
@@ -68,6 +67,16 @@ REPEAT_MS = 250
 """The delay before a lost call is sent again."""
 SILENCE_MS = 1_000
 """A timeout is put down to systemd if a call has then been unanswered for this long, or for half of the timeout."""
+OVERLOADED = tuple(f"org.freedesktop.DBus.Error.{name}" for name in ("NoMemory", "LimitsExceeded"))
+
+
+class Unanswered(BusFailure, frozen=True):
+    """A failure without an answer of systemd.
+
+    It is a class of this module, because an lrmd of the last release can load this module during an upgrade.
+    """
+
+    is_unanswered: ClassVar[bool] = True
 
 
 Answer = Any
@@ -157,8 +166,8 @@ class SystemBus:
 
         def abort() -> None:
             silent_ms = 0 if running.asked_at is None else self._watcher.now() - running.asked_at
-            is_unanswered = silent_ms > min(SILENCE_MS, timeout_ms // 2)
-            self._end(running, BusFailure(f"timed out while {running.doing}", late=True, is_unanswered=is_unanswered))
+            failure = Unanswered if silent_ms > min(SILENCE_MS, timeout_ms // 2) else BusFailure
+            self._end(running, failure(f"timed out while {running.doing}", late=True))
 
         self._watcher.call_at(self._watcher.now() + timeout_ms, abort)
         self._advance(running, None)
@@ -197,7 +206,7 @@ class SystemBus:
             return self._end(running, end.value)
         except (Refused, InvalidReply, OSError) as error:
             is_unanswered = isinstance(error, Refused) and error.name in (*NOT_ON_THE_BUS, *OVERLOADED)
-            return self._end(running, BusFailure(f"{error}, while {running.doing}", is_unanswered=is_unanswered))
+            return self._end(running, (Unanswered if is_unanswered else BusFailure)(f"{error}, while {running.doing}"))
         return self._do(running, step)
 
     def _do(self, running: RunningDialogue, step: Step) -> None:
@@ -382,7 +391,7 @@ class SystemBus:
             reason = f"cannot connect to the system bus at {self._address}: {error}"
             if self._has_seen_systemd:
                 return self._repeat_call(running, reason)
-            return self._end(running, BusFailure(reason, is_unanswered=True))
+            return self._end(running, Unanswered(reason))
         self._link = link = Link(stream, Authenticator())
         self._watcher.watch(stream.fileno(), lambda: self._readable(link))
         return self._send(link, link.authenticator.data_to_send() or b"")  # type: ignore[union-attr]
@@ -503,7 +512,7 @@ class SystemBus:
         if self._link is link:
             self._drop(link)
             for running in list(self._dialogues):
-                self._end(running, BusFailure(f"{reason}, while {running.doing}", is_unanswered=True))
+                self._end(running, Unanswered(f"{reason}, while {running.doing}"))
 
     def _drop(self, link: Link) -> None:
         self._link = None
