@@ -79,9 +79,15 @@ class PlannedActions(PlannedStops, PartialFailures):
 
     def _rounds(self) -> tuple[Callable[[], None], ...]:
         return (
-            *[self._stop_one] * 2, *[self._stop_all] * 4, self._restart_all, self._reload, self._standby,
-            *[self._maintain] * 2, *[self._change_nodes] * 8 * self.plan.newcomers, *[self._lose_node] * 3,
-        )  # fmt: skip
+            *[self._stop_one] * 2,
+            *[self._stop_all] * 4,
+            self._restart_all,
+            self._reload,
+            self._standby,
+            *[self._maintain] * 2,
+            *[self._change_nodes] * 8 * self.plan.newcomers,
+            *[self._lose_node] * 3,
+        )
 
     def _slow_down_stops(self) -> None:
         chance = self.context.chance

@@ -116,9 +116,13 @@ def cluster_with_a_guest() -> Iterator[tuple[TestCluster, Guest]]:
         with swap.open("wb") as image:
             image.truncate(3 * MEMORY_MB << 20)
         plan = machine.Plan(
-            machine.DISK_MODULES, writable=True, ports=(place.ports[GUEST],), memory_mb=MEMORY_MB, timeout_s=1_800,
+            machine.DISK_MODULES,
+            writable=True,
+            ports=(place.ports[GUEST],),
+            memory_mb=MEMORY_MB,
+            timeout_s=1_800,
             qemu_arguments=(*shared_disk.qemu_arguments(var), *machine.own_disk(swap)),
-        )  # fmt: skip
+        )
         script = SCRIPT.format(repository=REPOSITORY, python=sys.executable, root=root.prefix)
         with machine.running(folder, script, plan) as guest, power_switch(folder / "switch", guest):
             guest.await_condition(lambda: guest.said("started"), "the node starts", 3 * machine.TIMEOUT_S)

@@ -15,9 +15,10 @@ def test_a_queued_restart_and_a_full_run_fail_nothing(shared):
     with shared as cluster:
         node = cluster.group_node()
         cluster[node].write(
-            "/run/systemd/system/slow.service", "[Unit]\nBefore=shop.service\n[Service]\nType=oneshot\n"
+            "/run/systemd/system/slow.service",
+            "[Unit]\nBefore=shop.service\n[Service]\nType=oneshot\n"
             "ExecStart=sh -c 'until [ -e /run/go ]; do sleep 0.1; done'\n",
-        )  # fmt: skip
+        )
         with cluster.disturbing(node):
             cluster.run(node, "systemctl --no-block restart slow shop")
             status = "ha status --output-as json || true"

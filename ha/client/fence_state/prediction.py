@@ -121,9 +121,10 @@ class Fencer:
             self._configuration.options.watchdog_wait_ms, watchdog_timeout_ms or ASSUMED_WATCHDOG_TIMEOUT_MS
         )
         self._watchdogs = _ReportedWatchdogs(
-            reported, self.watchdog_wait_ms,
+            reported,
+            self.watchdog_wait_ms,
             lambda node: not why_no_peer_relies(self._configuration, node, peers_have_quorum=not is_pair),
-        )  # fmt: skip
+        )
         self._sbd = _ReportedSbd(reported)
         fencings = [each.last_fence for each in reported.nodes if each.last_fence] if reported else []
         self._evidence = DeviceEvidence(cib, reported.drills if reported else (), fencings)

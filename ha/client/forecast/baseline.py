@@ -67,9 +67,13 @@ def configuration_of(cib: EditedCib) -> Element:
 def fencer_of(cib: EditedCib, settings: Settings, now_s: int) -> Fencer:
     """Return the prediction of fencing for this CIB as it is now."""
     return Fencer(
-        cib.root, now_s, settings.fencing, watchdog_timeout_ms=settings.timing.watchdog_timeout_ms,
-        metadata=settings.fence_agents, is_pair=settings.is_pair,
-    )  # fmt: skip
+        cib.root,
+        now_s,
+        settings.fencing,
+        watchdog_timeout_ms=settings.timing.watchdog_timeout_ms,
+        metadata=settings.fence_agents,
+        is_pair=settings.is_pair,
+    )
 
 
 def rehearsable(cib: Element) -> EditedCib:

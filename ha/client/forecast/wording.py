@@ -25,8 +25,14 @@ MAX_SERVICES = 3
 MAX_REASONS = 2
 MAX_NAMES = 5
 _OF_CLUSTER = (
-    "no-quorum", "peer-unfenced", "node-unfenceable", "node-unclean", "node-unreachable", "no-monitor", "sbd-disk-lost",
-)  # fmt: skip
+    "no-quorum",
+    "peer-unfenced",
+    "node-unfenceable",
+    "node-unclean",
+    "node-unreachable",
+    "no-monitor",
+    "sbd-disk-lost",
+)
 _INTENDED = ("kept-away", "not-allowed")
 """The reasons that are named last, because they are usually part of the design."""
 

@@ -41,8 +41,15 @@ CLOSE_TIMEOUT_S = 0.3
 
 class Corosync:
     requests: tuple[type, ...] = (
-        Connect, Listen, SendPieces, ReadVotes, ReadLinks, CancelWaitForAll, AnswerShutdown, LeaveMemo,
-    )  # fmt: skip
+        Connect,
+        Listen,
+        SendPieces,
+        ReadVotes,
+        ReadLinks,
+        CancelWaitForAll,
+        AnswerShutdown,
+        LeaveMemo,
+    )
 
     def __init__(self, warnings: tuple[str, ...] = ()) -> None:
         """`warnings` about the configuration go to the loop's log, which keeps them until logd runs."""

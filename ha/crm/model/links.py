@@ -64,7 +64,12 @@ def link_to_judge(result: OperationResult, links: Links) -> RequiredLink | None:
         return None
     unwatched_ms = max(0, (result.silent_ms or 0) - result.exec_ms)
     return RequiredLink(
-        resource_id=result.resource.id, operation=result.operation, interval_ms=result.interval_ms,
-        key=result.user_data, target=target, address=address_of(result.parameters), floating=links.floating,
+        resource_id=result.resource.id,
+        operation=result.operation,
+        interval_ms=result.interval_ms,
+        key=result.user_data,
+        target=target,
+        address=address_of(result.parameters),
+        floating=links.floating,
         since_s=(result.last_run_s or result.last_rc_change_s) - unwatched_ms // 1000 - 1,
-    )  # fmt: skip
+    )

@@ -67,9 +67,14 @@ class Outlook(Enum):
 
 
 def quorum_outlook(
-    view: View, staying: Collection[str], *, is_pair: bool, has_tie_breaker: bool, needs_senior: bool,
+    view: View,
+    staying: Collection[str],
+    *,
+    is_pair: bool,
+    has_tie_breaker: bool,
+    needs_senior: bool,
     is_on_corosync: bool,
-) -> Outlook:  # fmt: skip
+) -> Outlook:
     """Return what becomes of quorum if all members but `staying` shut down cleanly.
 
     With `needs_senior`, the tie-breaker is a ping node, which votes only for the half with the longest-standing member.

@@ -333,9 +333,13 @@ class AgentAdapter:
     def _fail_to_launch(self, operation: str, reason: str) -> None:
         """End an attempt that has not reached its agent by lrmd's own error."""
         result = AgentResult(
-            rc=codes.ERR_GENERIC, status="error", exit_reason=reason, started_ms=self._loop.now(), is_inconclusive=True,
+            rc=codes.ERR_GENERIC,
+            status="error",
+            exit_reason=reason,
+            started_ms=self._loop.now(),
+            is_inconclusive=True,
             is_unlaunched=True,
-        )  # fmt: skip
+        )
         self._loop.finish(operation, result)
 
     def _finish(

@@ -131,9 +131,13 @@ def _result(operation: str, outcome: object, started_ms: int, now: int) -> Agent
     rc, status, reason = _fate(operation, outcome, now - started_ms)
     is_unanswered = isinstance(outcome, BusFailure) and outcome.is_unanswered
     return AgentResult(
-        rc=rc, status=status, exit_reason=reason, started_ms=started_ms, exec_ms=now - started_ms,
+        rc=rc,
+        status=status,
+        exit_reason=reason,
+        started_ms=started_ms,
+        exec_ms=now - started_ms,
         is_inconclusive=is_unanswered or (isinstance(outcome, UnitOutcome) and outcome.is_in_transition),
-    )  # fmt: skip
+    )
 
 
 def _fate(operation: str, outcome: object, exec_ms: int) -> tuple[int, ExecutionStatus, str]:

@@ -28,9 +28,14 @@ class Launcher:
     """Holds what all workers of one rmd inherit."""
 
     def __init__(
-        self, root: Root, node: str, channel: Channel, rmd_main: RmdMain, pacemaker_sockets: PacemakerSockets,
+        self,
+        root: Root,
+        node: str,
+        channel: Channel,
+        rmd_main: RmdMain,
+        pacemaker_sockets: PacemakerSockets,
         stall_timeout_ms: int,
-    ) -> None:  # fmt: skip
+    ) -> None:
         self.root = root
         self.rmd_pid = os.getpid()
         self.channel = channel

@@ -70,9 +70,13 @@ class DeviceResources:
             if register and result.ok:
                 self._started.set_started(message.device, True)
             answer = DeviceOperationDone(
-                request_id=message.request_id, rc=rc, timed_out=result.fate == "timeout", exit_reason=result.reason,
-                exec_ms=result.exec_ms, is_own_error=result.is_own_error,
-            )  # fmt: skip
+                request_id=message.request_id,
+                rc=rc,
+                timed_out=result.fate == "timeout",
+                exit_reason=result.reason,
+                exec_ms=result.exec_ms,
+                is_own_error=result.is_own_error,
+            )
             self._outbox.send(LRMD, answer)
 
         task = Task(

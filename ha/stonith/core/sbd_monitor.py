@@ -75,9 +75,15 @@ class SbdMonitor:
         if not devices and not self._is_wanted:
             self._problem = ""
             self._registry.sbd.report_own(
-                watched=(), unwatched=(), blocks_starts=False, lost=(), slot="", slot_failure="", misaddressed=(),
+                watched=(),
+                unwatched=(),
+                blocks_starts=False,
+                lost=(),
+                slot="",
+                slot_failure="",
+                misaddressed=(),
                 lacks_disks=False,
-            )  # fmt: skip
+            )
             return
         self._checking, disks = devices, [disks_of(device) for device in devices]
         self._outbox.emit(Execute(NAME, FindSbdWatchers(sum(disks, ()), with_configured=not (disks and all(disks)))))

@@ -51,9 +51,12 @@ class World:
         failure: ClientEvent | None = None,
     ) -> None:  # fmt: skip
         self.machine: Machine = build(
-            rmd_pid=rmd_pid, watchdog_interval_ms=watchdog_interval_ms, short_lives=short_lives, failure=failure,
+            rmd_pid=rmd_pid,
+            watchdog_interval_ms=watchdog_interval_ms,
+            short_lives=short_lives,
+            failure=failure,
             stall_timeout_ms=STALL_MS,
-        )  # fmt: skip
+        )
         self.now = 0
         self.timers: dict[str, int] = {}
         self.effects: list[tuple[int, Effect]] = []

@@ -16,10 +16,17 @@ from ha.rmd.model import Recovery
 @pytest.mark.parametrize(("restarts", "fails_at"), [(0, 170_000), (1, 60_000)])
 def test_a_first_start_has_the_stall_timeout_from_its_fork(monkeypatch, restarts, fails_at):
     worker = SimpleNamespace(
-        name="cib", function="main", state=ProcessStates.STARTING, is_wanted=True, forked_at=50_000,
-        config=SimpleNamespace(autostart=True), recovery=Recovery(vital=True), last_log_line=str,
-        restarts=SimpleNamespace(restarts=restarts), ensure_stopped=lambda: None,
-    )  # fmt: skip
+        name="cib",
+        function="main",
+        state=ProcessStates.STARTING,
+        is_wanted=True,
+        forked_at=50_000,
+        config=SimpleNamespace(autostart=True),
+        recovery=Recovery(vital=True),
+        last_log_line=str,
+        restarts=SimpleNamespace(restarts=restarts),
+        ensure_stopped=lambda: None,
+    )
     failures = []
     lifecycle = SimpleNamespace(core=Lifecycle(0), handle=lambda event: failures.append(clock.now()))
     readiness = Readiness(SimpleNamespace(of_node=lambda: [worker]), lifecycle, None, stall_timeout_ms=120_000)

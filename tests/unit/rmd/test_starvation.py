@@ -261,9 +261,12 @@ def moment_of(happenings, watch, monkeypatch):
 def test_rmd_has_the_same_patience_with_apphbd(tmp_path, monkeypatch, usage_at, killed_at):
     kills = []
     apphbd = SimpleNamespace(
-        name="apphbd", pid=1 << 23, monitoring=SimpleNamespace(pulse=None), killing=False,
+        name="apphbd",
+        pid=1 << 23,
+        monitoring=SimpleNamespace(pulse=None),
+        killing=False,
         kill_hung=lambda: kills.append(1),
-    )  # fmt: skip
+    )
     monkeypatch.setattr(guard, "usage_of", lambda pid: usage_at(clock.now()))
     watch = guard_of(apphbd, tmp_path)
     watch._watch.started(0)
@@ -275,9 +278,13 @@ def test_rmd_has_the_same_patience_with_apphbd(tmp_path, monkeypatch, usage_at, 
 def test_a_killed_worker_may_take_the_rest_of_the_stall_timeout_to_exit(tmp_path, monkeypatch, silent_ms, reset_at):
     resets = []
     worker = SimpleNamespace(
-        name="cib", function="main", pid=1 << 23, monitoring=SimpleNamespace(pulse=None), deadline_ms=1_000,
+        name="cib",
+        function="main",
+        pid=1 << 23,
+        monitoring=SimpleNamespace(pulse=None),
+        deadline_ms=1_000,
         kill_hung=lambda: None,
-    )  # fmt: skip
+    )
     monkeypatch.setattr(clock, "now", lambda: 0)
     watch = guard_of(worker, tmp_path, resets.append)
     watch._on_message(ClientEvent(event="NOHB", module="cib", pid=worker.pid, silent_ms=silent_ms))
@@ -287,9 +294,16 @@ def test_a_killed_worker_may_take_the_rest_of_the_stall_timeout_to_exit(tmp_path
 def test_a_worker_whose_start_outlasted_its_deadline_is_spared_and_becomes_ready(tmp_path):
     page, pid, deadlines = make_page("cib"), 1 << 23, []
     worker = SimpleNamespace(
-        name="cib", function="main", pid=pid, monitoring=SimpleNamespace(pulse=page), deadline_ms=0, hung=False,
-        restarts=SimpleNamespace(start_deadline_ms=300), kill_hung=pytest.fail, become_running=deadlines.append,
-    )  # fmt: skip
+        name="cib",
+        function="main",
+        pid=pid,
+        monitoring=SimpleNamespace(pulse=page),
+        deadline_ms=0,
+        hung=False,
+        restarts=SimpleNamespace(start_deadline_ms=300),
+        kill_hung=pytest.fail,
+        become_running=deadlines.append,
+    )
     Pulse(os.dup(page), 400, 700, 1_000).beat(clock.now())
     watch = guard_of(worker, tmp_path)
     with open(page, "rb"):

@@ -78,9 +78,13 @@ class FailCounts:
         request_id = f"failure-{node}-{name}-{result.call_id}-{result.last_rc_change_s}-{result.user_data}"
         # failure-timeout counts from now. By the node's clock, or from the start of a hung call, it might be over.
         return CountFailure(
-            request_id=request_id, node=node, resource_id=name, operation=operation, interval_ms=result.interval_ms,
+            request_id=request_id,
+            node=node,
+            resource_id=name,
+            operation=operation,
+            interval_ms=result.interval_ms,
             at_s=self._context.unix_s(),
-        )  # fmt: skip
+        )
 
     def clear(self, resource_id: str, node: str, operation: str = "", interval_ms: int = 0) -> None:
         self._send(ClearFailures(

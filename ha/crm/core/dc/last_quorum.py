@@ -139,7 +139,10 @@ class LastQuorum:
     def _outlook(self, staying: list[str]) -> Outlook:
         settings = self._context.settings
         return quorum_outlook(
-            self._membership.required_view(), staying, is_pair=self._membership.is_pair,
-            has_tie_breaker=settings.has_tie_breaker, needs_senior=settings.has_ping_tie_breaker,
+            self._membership.required_view(),
+            staying,
+            is_pair=self._membership.is_pair,
+            has_tie_breaker=settings.has_tie_breaker,
+            needs_senior=settings.has_ping_tie_breaker,
             is_on_corosync=settings.layer == "corosync",
-        )  # fmt: skip
+        )
