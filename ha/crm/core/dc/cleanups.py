@@ -61,13 +61,14 @@ class Cleanups:
         self._pending[key] = (node, request)
         self._delete(node, request)
 
-    def finish_deleted(self, members: Container[str], is_configured: Callable[[str], bool]) -> None:
+    def finish_deleted(self, idle_members: Container[str], is_configured: Callable[[str], bool]) -> None:
         """Repeat the cleanups of resources that have left the configuration without a probe. The DC must be idle.
 
         A node counts such a resource as active until its next probe, so its watchdog would reset it without quorum.
+        No operation may run on `idle_members`: it could be that probe, whose result the cleanup would supersede.
         """
         for (node, resource_id), deletion in list(self._deletions.items()):
-            if node in members and not deletion.is_final and not is_configured(resource_id.partition(":")[0]):
+            if node in idle_members and not deletion.is_final and not is_configured(resource_id.partition(":")[0]):
                 self.request(node, resource_id, is_final=True)
 
     def _delete(self, member: str, request: ForgetResource) -> None:

@@ -406,7 +406,8 @@ class Dc:
 
     def _finish_cleanups(self) -> None:
         if self._member.fsm.state == "S_IDLE":
-            self.cleanups.finish_deleted(self.joins.confirmed_members(), self._member.configuration.current.has)
+            idle = [node for node in self.joins.confirmed_members() if not self.dispatcher.has_actions_on(node)]
+            self.cleanups.finish_deleted(idle, self._member.configuration.current.has)
 
     def on_action_request(self, request: RequestAction) -> None:
         self.stalls.on_action_request()
