@@ -23,11 +23,13 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Callable, Collection, Iterable, Iterator
+from functools import cached_property
 from typing import Literal
 
 from lxml import etree
 from msgspec import Struct
 
+from ha.cib.language.history import FIRST_STARTS
 from ha.cib.language.option_sets import possible_values
 from ha.cib.language.options import ClusterOptions
 from ha.cib.language.parse import describe, line_of
@@ -107,6 +109,10 @@ class Permissions:
     def may_see(self, element: etree._Element) -> bool:
         return self._rights.get(element, "read") in ("read", "write")
 
+    @cached_property
+    def _hides_anything(self) -> bool:
+        return not all(map(self.may_see, self._rights))
+
     def visible(self) -> etree._Element | None:
         """Return a copy of the CIB with only what the user may read, or None if that is nothing."""
         return self._copy(self._root, {})
@@ -125,6 +131,8 @@ class Permissions:
             return None
         seen = self.may_see(element)
         kept = attributes_of(element) if seen else {k: v for k, v in attributes_of(element).items() if k == "id"}
+        if element.tag == "node_state" and self._hides_anything:  # that attribute names all resources
+            kept = {k: v for k, v in kept.items() if k != FIRST_STARTS}
         copied = etree.Element(element.tag, kept)
         originals[copied] = element
         copied.extend(part for child in element if (part := self._copy(child, originals)) is not None)

@@ -9,6 +9,7 @@ import pytest
 from lxml import etree
 
 from ha.cib.io.users import find_user
+from ha.cib.language.history import FIRST_STARTS
 from ha.cib.language.refusal import Rc, Refusal
 from ha.cib.model.acl import WORKER, Permissions, User, acls_apply_to
 from ha.cib.model.acl_xpath import MAX_LEGS, selected
@@ -105,6 +106,14 @@ def test_deny_overrides_read_and_the_nearest_permission_wins() -> None:
     text = seen(cib('kind="deny" xpath="//resources"', 'kind="read" xpath="/cib"', 'kind="read" reference="a-x"'))
     assert 'name="x"' in text
     assert "class=" not in text
+
+
+@pytest.mark.parametrize("denied", ["", "b", "a-pw"])
+def test_the_record_of_first_starts_is_only_for_users_who_see_everything(denied: str) -> None:
+    document = cib('kind="read" xpath="/cib"', *([f'kind="deny" reference="{denied}"'] if denied else []))
+    etree.SubElement(document.root.find("status"), "node_state", {"id": "1", "uname": "n1", FIRST_STARTS: "b=5d41"})
+    assert 'uname="n1"' in seen(document)
+    assert ("b=5d41" in seen(document)) == (not denied)
 
 
 def test_a_change_needs_write_permission_on_its_element() -> None:
