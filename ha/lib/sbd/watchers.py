@@ -57,18 +57,19 @@ def find_daemon(disks: Iterable[str], proc: Path = PROC) -> Daemon:
         return Daemon(feeding="ceased" if _active_watchers(found.values()) else "unknown")
     if found[pid].is_stopped:
         return Daemon(pid, feeding="ceased")
-    children = [each for each in found.values() if each.parent == pid]
-    hanging = _hanging({key: each for key, each in found.items() if each.parent == pid and each.disks}, proc)
-    working = [each for key, each in found.items() if each.parent == pid and key not in hanging]
+    children = {key: each for key, each in found.items() if each.parent == pid}
+    hanging = _hanging({key: each for key, each in children.items() if each.disks}, proc)
+    working = [each for key, each in children.items() if key not in hanging]
+    titles = [each.title for each in children.values()]
     paths = _active_watchers(working)
     is_starting = found[pid].parent in found  # `sbd watch` exits when the watchdog is armed
-    follows_cluster = any(each.title.startswith((_PACEMAKER_WATCHER, _COROSYNC_WATCHER)) for each in children)
+    follows_cluster = any(title.startswith((_PACEMAKER_WATCHER, _COROSYNC_WATCHER)) for title in titles)
     return Daemon(
         pid=pid,
         watched=frozenset(disk for disk in disks if os.path.realpath(disk) in paths),
         watchers=len(paths),
         feeding="unknown" if is_starting else "on disks or cluster" if follows_cluster else "on disks",
-        follows_pacemaker=any(each.title.startswith(_PACEMAKER_WATCHER) for each in children),
+        follows_pacemaker=any(title.startswith(_PACEMAKER_WATCHER) for title in titles),
         slots=_watched_slots(working),
     )
 
