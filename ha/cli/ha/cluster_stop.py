@@ -6,7 +6,7 @@ from __future__ import annotations
 import click
 
 from ha.admin import lifecycle, stopping_all
-from ha.cli.ha.changing import ask_to_go_ahead, can_ask, show_actions, show_result, waiting
+from ha.cli.ha.changing import show_actions, show_result, waiting
 from ha.cli.ha.conventions import Mode, change_options, examples, root_option
 from ha.cli.ha.lifecycle import machines_of
 from ha.cli.render import terminal
@@ -23,10 +23,9 @@ from ha.root import Root
 
 @click.command(epilog=examples("ha cluster stop", "ha cluster stop --all"))
 @click.option("--all", "everywhere", is_flag=True, help="Stop every node.")
-@click.option("--yes", "-y", is_flag=True, help="Do not ask if the stop gets another node reset.")
 @change_options
 @root_option
-def stop(everywhere: bool, yes: bool, mode: Mode, root: Root) -> None:
+def stop(everywhere: bool, mode: Mode, root: Root) -> None:
     """Stop the cluster on this node, or on all.
 
     This node's resources move to the other nodes first. With --all, every resource stops where it is, and then the
@@ -45,9 +44,8 @@ def stop(everywhere: bool, yes: bool, mode: Mode, root: Root) -> None:
     has_crm = not haresources_mode(root)
     for warning in disk_warnings(root, [own]) if has_crm and not everywhere else ():
         terminal.warn(warning)
-    resets = resets_by_stop(root, None if everywhere else [own])
-    if resets.warning:
-        terminal.warn(resets.warning)
+    if warning := resets_by_stop(root, None if everywhere else [own]).warning:
+        terminal.warn(warning)
     if mode.dry_run:
         terminal.line(f"The cluster would be stopped on {'all nodes' if everywhere else own}.")
         if has_crm:
@@ -55,8 +53,6 @@ def stop(everywhere: bool, yes: bool, mode: Mode, root: Root) -> None:
             record_plan(plan)
             show_actions(plan)
         return
-    if resets.others and not yes and can_ask():
-        ask_to_go_ahead(f"gets {', '.join(resets.others)} reset")
     if everywhere:
         _stop_others(root, mode, has_crm)
     with terminal.progress(f"stopping {own}"):
