@@ -5,12 +5,14 @@ from __future__ import annotations
 
 import pytest
 from lxml import etree
+from msgspec.structs import replace
 
 from ha.client.source.pending_operations import without_hidden_operations
 from ha.pe.view import role_text, view_of
 from ha.sim.agents import Misbehaviour
 from ha.sim.cluster import Cluster
 from ha.sim.configuration import to_xml
+from ha.sim.host import Slowness
 from ha.sim.stack import make_world
 
 pytestmark = pytest.mark.heavy_repeats
@@ -105,3 +107,19 @@ def test_a_stop_is_shown_once_after_a_disturbance_and_leaves_nothing_behind(dist
     assert site.pending() == ["web_stop_0"]
     site.run_until_idle()
     assert site.pending() == []
+
+
+def test_an_entry_that_a_reload_of_the_status_has_missed_is_deleted():
+    """A ticket makes the DC read the status again, while its write of the entry is not committed yet."""
+    site = Site()
+    site.misbehave(Misbehaviour(resource_id="web", kind="slow", operation="stop", extra_ms=850))
+    site.slow_down("n3", "cib", Slowness(step_us=30_000))
+    for delay_ms in range(480, 720, 30):
+        site.set("property stop-all-resources=true")
+        site.world.run_for(delay_ms)
+        ticket = f'<status><tickets><ticket_state id="main" last-granted="{delay_ms}"/></tickets></status>'
+        site.write("n1", replace(site.merging(ticket), scope="status"))
+        site.run_until_idle()
+        assert site.pending() == [], f"with a ticket after {delay_ms} ms"
+        site.set("property stop-all-resources=false")
+        site.run_until_idle()

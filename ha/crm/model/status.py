@@ -283,6 +283,8 @@ class Status:
         """By transition key."""
         self._newly_shown: dict[str, ShownOperation] = {}
         """Those of them that `take_writes` has not returned yet."""
+        self.shown_on: set[str] = set()
+        """The nodes for which this copy has ever displayed an operation."""
 
     @classmethod
     def read(cls, section: etree._Element | None) -> Status:
@@ -311,9 +313,7 @@ class Status:
             record.maintenance = {pair.get("id", "") for pair in pairs if boolean(pair.get("value"))}
             status.nodes[uname] = record
             if f'crm-debug-origin="{SHOWN}"'.encode() in record.unread:
-                histories = f"{_state_path(uname)}/lrm/lrm_resources/lrm_resource"
-                entries = f"{histories}[not({_ONLY_FOR_DISPLAY})]/lrm_rsc_op[@crm-debug-origin='{SHOWN}']"
-                status._delete(f"{histories}[{_ONLY_FOR_DISPLAY}]|{entries}")
+                status.drop_shown(uname)
             if b"migrate_to" in record.unread:
                 status._migrating.update((uname, name) for name in record.resources)
         return status
@@ -405,6 +405,13 @@ class Status:
         assert operation.entry["crm-debug-origin"] == SHOWN, "the entry would be read as history"
         self.shown[key] = self._newly_shown[key] = operation
         self._changed.setdefault(operation.node, {})
+        self.shown_on.add(operation.node)
+
+    def drop_shown(self, uname: str) -> None:
+        """Delete the node's operations that an earlier copy has displayed."""
+        histories = f"{_state_path(uname)}/lrm/lrm_resources/lrm_resource"
+        entries = f"{histories}[not({_ONLY_FOR_DISPLAY})]/lrm_rsc_op[@crm-debug-origin='{SHOWN}']"
+        self._delete(f"{histories}[{_ONLY_FOR_DISPLAY}]|{entries}")
 
     def stop_showing(self, key: str) -> None:
         """Delete a displayed operation, and the lrm_resource if only that operation needed it."""

@@ -54,6 +54,8 @@ class StatusWriter:
     def load(self, cib: etree._Element, joined: Iterable[str]) -> None:
         """Replace the copy by the status of `cib`, but keep the history of the `joined` members, which is newer."""
         previous, self.copy = self.copy, Status.read(cib.find("status"))
+        for node in sorted(previous.shown_on):  # `cib` lacks the entries whose writes were not committed yet
+            self.copy.drop_shown(node)
         self.drop_former_remote_nodes()
         for node in joined:
             if (newer := previous.nodes.get(node)) is not None:
