@@ -69,13 +69,19 @@ class PartialFailures(Swarm):
         super()._heal()
 
     def _take_nodes_back(self) -> None:
-        """Also delete a node that is only in the CIB, where an operator's late change of its attributes has put it."""
+        """Also delete a node that is only in the CIB, where an operator's late change of its attributes has put it.
+
+        Clear failures too, because a failed start of a clone keeps one of its instances stopped.
+        """
         if self.plan.newcomers:
             first, *_ = members = self.counted()
             for name in sorted(set(self.cluster.node_ids(first)) - set(members)):
                 self.world.log(first, "operator", f"delete {name}: {self.cluster.change_nodes('delete', name, first)}")
                 self._settle(resources=False)
         super()._take_nodes_back()
+        if self.plan.promotions and self.plan.operators:
+            self._settle(resources=False)
+            self.cluster.clean_up("", self.counted()[0], only_failed=True)
 
     def _hold_up_recoveries(self) -> None:
         plan = self.plan

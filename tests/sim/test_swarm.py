@@ -106,6 +106,7 @@ FOUND = (
     18000081,  # a node was reloaded just before it lost its peer, and could not gain quorum any more
     18000201,  # a fence device was tested within the deadtime of a dead node, and its mapping counted as wrong
     21000018,  # the simulator's own fault: its operator left a node in the CIB that was never added
+    21001456,  # the simulator's own fault: no operator cleared the failed start of a clone's instance
     22000003,  # in a stop of all nodes, the idle ones left first, and the last was reset during its slow stop
     22000036,  # the survivor of a pair was reset by its watchdog while a slow device fenced its peer
     22000076,  # one of two nodes resumed after a pause, and fenced the healthy peer that it already heard again
