@@ -11,10 +11,10 @@ import socket
 from functools import partial
 
 from ha.attrd.model import Interface, WatchInterfaces
-from ha.lib.network_interfaces import interface_entries
+from ha.lib.network_interfaces import IFF_UP, interface_entries
 from ha.shell.loop import Loop
 
-IFF_UP, IFF_RUNNING, IFF_LOWER_UP = 0x1, 0x40, 0x10000
+IFF_RUNNING, IFF_LOWER_UP = 0x40, 0x10000
 RTMGRP_LINK, RTMGRP_IPV4_IFADDR, RTMGRP_IPV6_IFADDR = 0x1, 0x10, 0x100
 _CARRIER = IFF_UP | IFF_RUNNING | IFF_LOWER_UP
 PAUSE_MS = 50

@@ -11,6 +11,7 @@ from ctypes import POINTER, Structure, byref, c_char_p, c_uint, c_ushort, c_void
 from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import NamedTuple
 
+IFF_UP = 0x1
 _ADDRESS_BYTES = {socket.AF_INET.value: (4, 4), socket.AF_INET6.value: (8, 16)}
 """The offset and the length of the address in each family's struct sockaddr."""
 

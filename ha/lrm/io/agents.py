@@ -15,11 +15,13 @@ from msgspec.structs import replace
 from ha.cib.io.read_once import newest_xml
 from ha.cib.language.checks import is_in_operation
 from ha.cib.model.stop_chain import StopOrder, stop_order
+from ha.lib.network_interfaces import interface_entries
 from ha.lrm.io.agent_secrets import AgentSecrets
 from ha.lrm.io.alerts import ALERT_JOB_PREFIX, alert_job, output_secrets
 from ha.lrm.io.cgroups import Cgroups
 from ha.lrm.io.checks import CheckAdapter
 from ha.lrm.io.drills import run_drill
+from ha.lrm.io.floating_addresses import depends_on_routes, with_interface
 from ha.lrm.io.members import MARK, Members
 from ha.lrm.io.processes import ProcessWatcher, offered_pid_file
 from ha.lrm.io.results import agent_result
@@ -233,6 +235,11 @@ class AgentAdapter:
             self._loop.note("warning", f"stopping {resource.id} without its secrets: {error}")
         if bundles.needs_own_sockets(resource, parameters) and gateway.is_enabled(self._root):
             parameters = bundles.with_own_sockets(parameters)
+        if depends_on_routes(resource, request.operation, request.interval_ms, parameters):
+            try:
+                parameters = with_interface(parameters, interface_entries())
+            except OSError as error:
+                self._loop.note("warning", f"{request.operation} of {resource.id} may miss its address: {error}")
         try:
             how = call(
                 resource, request.operation, parameters,

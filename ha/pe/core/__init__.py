@@ -10,7 +10,7 @@ Start with `stages`, which lists the steps of a scheduler run in order.
   constraints/    reads location, colocation, order and ticket constraints
   placement/      computes node scores and assigns resources to nodes
   check_retries   lifts the bans that a resource's check has caused, once it has no node left
-  link_failures   deletes the failures that end with the return of a link, and probes addresses again
+  link_failures   deletes the failures that have ended with the return of a link
   actions/        creates actions and orders them
   graph/          writes the transition graph
 """

@@ -19,7 +19,7 @@ from ha.pe.core.check_retries import schedule_retries
 from ha.pe.core.configuration.changes import handle_changes, run_deferred_checks
 from ha.pe.core.constraints.location import apply_locations, apply_node_health
 from ha.pe.core.constraints.section import read_constraints
-from ha.pe.core.link_failures import clear_ended_failures, doubt_stops
+from ha.pe.core.link_failures import clear_ended_failures
 from ha.pe.core.placement.assignment import assign_all
 from ha.pe.core.placement.node_scores import add_node_score, ban_node
 from ha.pe.core.placement.required_links import Ban, apply_bans
@@ -44,7 +44,6 @@ def decide(cluster: Cluster, link_bans: Iterable[Ban] = ()) -> None:
     assign_all(cluster)
     schedule_retries(cluster)
     clear_ended_failures(cluster)
-    doubt_stops(cluster)
     create_actions(cluster)
     order_remote_actions(cluster)
     schedule_fencing_and_shutdowns(cluster)

@@ -14,7 +14,7 @@ from ha.pe.core.engine import schedule
 from ha.pe.incremental.scheduler import IncrementalScheduler
 from ha.pe.model.roles import Role
 from ha.pe.view import primitives, view_of
-from tests.unit.pe.small_cib import NOW, absent, cib, operation, plan, primitive, running
+from tests.unit.pe.small_cib import NOW, absent, cib, operation, primitive, running
 
 NODES = ("n1", "n2", "n3")
 STICKY = {"resource-stickiness": "INFINITY"}
@@ -255,15 +255,3 @@ def test_the_status_warns_of_an_address_without_an_interface_and_names_the_nodes
 def test_the_status_ignores_a_link_that_is_not_needed():
     assert findings((UP, "missing", ""), constraints=location("vip", "n2"), down=["n3"]) == []
     assert findings((DOWN, "", ""), primitive("vip", meta={"requires-link": "eth0", "target-role": "Stopped"})) == []
-
-
-@pytest.mark.parametrize(("state", "last", "actions"), [
-    ("returned", "stop", ["vip_monitor_0@n1"]), ("returned", "monitor", []), (UP, "stop", []), ("disabled", "stop", []),
-])  # fmt: skip
-def test_an_address_that_was_stopped_is_probed_once_when_its_link_returns(state, last, actions):
-    address = '<instance_attributes id="p"><nvpair id="ip" name="ip" value="192.0.2.100"/></instance_attributes>'
-    vip = primitive("vip", meta={"requires-link": "eth0"}, parameters=address)
-    result = operation("vip", last, "n1", rc=7 if last == "monitor" else 0, call=2)
-    transient = {"n1": {"#carriers": f"eth0/{state}/eth0"}, "n2": {"#carriers": "eth0/up/eth0"}}
-    text = cib(resources=vip, history=[{"n1": {"vip": result}}, running("vip", "n2")], transient=transient)
-    assert [each for each in plan(text).executed() if each.endswith("@n1")] == actions
