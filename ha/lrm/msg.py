@@ -112,6 +112,8 @@ class OperationResult(Message, frozen=True, kw_only=True):
     """For a recurring operation: the time from the resource's last sign of life to this result, if it is known."""
     failed_checks: int = 0
     """If only the resource's check has failed: how many failures in a row on this node were of that kind."""
+    started_as: tuple[Resource, dict[str, str]] | None = None
+    """For a stop: the agent and the parameters with which it ran, if the request had others."""
     is_past: bool = False
     """In a history: this failure is no longer the resource's state, because a later result or a cancellation followed.
     """

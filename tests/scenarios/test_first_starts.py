@@ -119,6 +119,19 @@ def test_other_parameters_get_another_node_fenced():
     assert (site.fencings, len(site.blocks())) == (2, 1)
 
 
+@pytest.mark.parametrize("is_by_node", [False, pytest.param(True, marks=pytest.mark.heavy)])
+def test_a_correction_during_the_second_start_fences_no_second_node(is_by_node):
+    mistaken = BY_NODE.format("".join(map(ON_NODE.format, ("n1", "n2", "n3")))) if is_by_node else to_xml([TARGET])
+    site = Site(3)
+    site.misbehave(Misbehaviour("hangs", "target", "start"))
+    site.break_target("stop")
+    site.configure(site.entry, mistaken)
+    assert site.world.run_while(lambda: not (site.fencings and site.places().get("target")), 120_000, 500)
+    site.configure(site.entry, mistaken.replace('name="fake" value="', 'name="fake" value="corrected'))
+    site.settle()
+    assert (site.fencings, len(site.blocks())) == (1, 1)
+
+
 @pytest.mark.heavy
 @pytest.mark.parametrize("has_started", [True, False], ids=["started before a power cut", "on-fail=fence"])
 def test_there_is_no_limit(has_started):

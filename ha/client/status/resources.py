@@ -214,10 +214,13 @@ def _blocked_problem(instance: Resource) -> Problem:
         remedy = f"find out where it runs and fix the cause, then: ha resource cleanup {name}"
     else:
         text = (
-            f"{name} is blocked: it has never started with its present parameters, and its stop has failed again, "
-            f"on {nodes}. No further node is fenced for it"
+            f"{name} is blocked: its stop has failed again, on {nodes}, with parameters with which it has never "
+            f"started. No further node is fenced for it, unless you stop the cluster on {nodes}"
         )
-        remedy = f"correct its parameters, make sure that it does not run on {nodes}, then: ha resource cleanup {name}"
+        remedy = (
+            f"make sure that its parameters are right and that it does not run on {nodes}, "
+            f"then: ha resource cleanup {name}"
+        )
     return error("resource-blocked", [name], text, remedy)
 
 

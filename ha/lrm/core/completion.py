@@ -173,7 +173,7 @@ class Completion:
         previous = task.recurring.last if task.recurring else None
         result = result_of(
             task, outcome, previous, wall_offset_ms=self._wall_offset_ms, newest_change_s=queue.newest_change_s(),
-            deleted=bool(queue.pending_cleanups),
+            ran_as=queue.agent_and_parameters(task.request), deleted=bool(queue.pending_cleanups),
         )  # fmt: skip
         if result.operation in RELOADS and queue.is_promoted:
             result = replace(result, promoted=True)

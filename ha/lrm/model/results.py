@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from ha.lrm.model import codes
 from ha.lrm.model.execution import AgentResult
 from ha.lrm.model.queue import Task
-from ha.lrm.msg import ExecutionStatus, OperationResult, RunOperation
+from ha.lrm.msg import ExecutionStatus, OperationResult, Resource, RunOperation
 
 SERIES_GAP_S = 900
 """A failure of a check begins a new series if the previous one is this long ago."""
@@ -21,12 +21,13 @@ def result_of(
     *,
     wall_offset_ms: int,
     newest_change_s: int,
+    ran_as: tuple[Resource, dict[str, str]],
     deleted: bool,
 ) -> OperationResult:
     """Return the result of a finished task.
 
     `previous` is the last reported result of the same recurring operation, and `newest_change_s` the resource's latest
-    `last_rc_change_s`.
+    `last_rc_change_s`. `ran_as` has the agent and the parameters of the call.
 
     The scheduler orders results by `last_rc_change_s`. That value therefore never decreases, even if the wall clock
     does, and differs between two results of one call id. After the clock is set back, a failure may expire late
@@ -45,6 +46,7 @@ def result_of(
     silent_ms = None
     if task.recurring is not None and task.recurring.alive_at is not None:
         silent_ms = max(0, started_ms - task.recurring.alive_at) + outcome.exec_ms
+    is_changed = request.operation == "stop" and ran_as != (request.resource, request.parameters)
     return OperationResult(
         resource=request.resource,
         operation=request.operation,
@@ -62,6 +64,7 @@ def result_of(
         queue_ms=max(0, started_ms - task.queued_ms),
         exec_ms=outcome.exec_ms,
         silent_ms=silent_ms,
+        started_as=ran_as if is_changed else None,
         deleted=deleted,
     )
 

@@ -261,6 +261,7 @@ class Session:
         result = result_of(
             task, outcome, previous, wall_offset_ms=self._context.wall_offset_ms,
             newest_change_s=queue.newest_change_s(), deleted=bool(queue.pending_cleanups) and task.recurring is None,
+            ran_as=queue.agent_and_parameters(task.request),
         )  # fmt: skip
         if task.recurring is not None and tolerance.count_run(queue, task.recurring, result):
             self._context.outbox.log("warning", *tolerance.warning_of(task.recurring))

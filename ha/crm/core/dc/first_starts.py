@@ -6,7 +6,8 @@ resource is then fenced, and again after every boot.
 
 Rule. The first failed stop of such a resource is handled as usual. The history entry of each later one gets the
 attribute NEVER_STARTED, for which the scheduler blocks the resource unless its stop has an on-fail. The DC decides this
-as it records the results, so of several stops that fail at once, only one is the first.
+as it records the results, so of several stops that fail at once, only one is the first. A stop has the parameters of
+its start, even if they have been corrected since.
 
 A resource without a mark counts as never started, for example one that has been stopped since an upgrade. That error
 leaves one resource blocked, while the opposite one would fence every node.
@@ -58,15 +59,18 @@ class FirstStarts:
     def _is_repeated_failure(self, node: str, result: OperationResult) -> bool:
         """Return True if the resource has never started, and another stop has failed before. Record the first one."""
         name, failure = _primitive_id(result), Mark(self._definition(result), _identity(node, result))
-        is_deleted = not self._configuration.current.has(name)  # it has no parameters to compare
-        marks = [each for each in self._marks_for(name).values() if is_deleted or each.definition == failure.definition]
+        configuration = self._configuration.current
+        has_lost_rules = result.started_as is not None and name in configuration.varying_definitions
+        is_unknown = has_lost_rules or not configuration.has(name)  # the definition of its start cannot be compared
+        marks = [each for each in self._marks_for(name).values() if is_unknown or each.definition == failure.definition]
         if not marks:
             self._set(node, name, failure)
             self._status.make_durable()
         return bool(marks) and all(each.failed_stop not in ("", failure.failed_stop) for each in marks)
 
     def _definition(self, result: OperationResult) -> str:
-        agent, parameters = result.resource, sorted(digested_parameters(result.parameters).items())
+        agent, given = result.started_as or (result.resource, result.parameters)
+        parameters = sorted(digested_parameters(given).items())
         varying = self._configuration.current.varying_definitions.get(_primitive_id(result))
         return varying or short_digest(agent.agent_class, agent.provider, agent.agent_type, parameters)
 
