@@ -34,7 +34,8 @@ def propose(root: Root, names: Sequence[str]) -> Proposal:
         for part in view.primitives([placed]):
             if part.xml_id not in guarded or (part.active and not part.blocked):
                 text = f"{part.xml_id} is not blocked after --stopped or a trial"
-                raise ClientError(Exit.UNSAFE, text, f"run: ha resource delete {name}")
+                remedy = f"clean up any failed stop of it, then run: ha resource delete {name}"
+                raise ClientError(Exit.UNSAFE, text, remedy)
         identity = proposer.editor.unused_id(name, "abandoned")
         ban = etree.SubElement(
             constraints, "rsc_location", {"id": identity, "rsc": placed.id, "resource-discovery": "never"}
