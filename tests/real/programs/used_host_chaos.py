@@ -97,6 +97,7 @@ class Round:
         """Their corrections need a working cluster, so they follow the repairs."""
         self.lost: set[str] = set()
         self.hanging: set[str] = set()
+        self.full: set[str] = set()
         self.may_fence_one = False
         self.may_move_share = False
         (self.share_node,) = holders(cluster, ADDRESS)
@@ -130,6 +131,7 @@ class Round:
         shrink = "mount -o remount,size=$(($(df --output=used /run | tail -1) + 1024))k /run"
         self._spawn(machine, f"touch /run/filling && {shrink} && {FILL_RUN}; mount -o remount,size=256m /run")
         self.repairs.callback(self._spawn, machine, "rm -f /run/filling")
+        self.full.add(machine.name)
         return f"/run is full on {machine}"
 
     def restart_units(self) -> str:
@@ -254,12 +256,14 @@ class Chaos:
         healthy = [name for name in fenced if name not in excused]
         assert len(healthy) <= current.may_fence_one, f"no fault justifies the fencing of {healthy}"
         cluster.witness.check_order()
-        if not (current.may_move_share or current.share_node in fenced or len(set(fenced)) > 1):
+        # A node that can write neither /var nor /run cannot store its vote for the view without a fenced node.
+        absent = {*fenced, *(current.hanging & current.full if fenced else ())}
+        if not (current.may_move_share or current.share_node in absent or len(absent) > 1):
             assert holders(cluster, ADDRESS) == [current.share_node], f"share has left {current.share_node}"
         status = self._site.run("cibadmin --query --scope status").stdout
         failed = re.findall(rf'name="fail-count-({"|".join(UNITS)})#', status)
         assert not failed, f"no fault justifies a failure of {failed}"
-        self.operators.add_lost_nodes(set(fenced))
+        self.operators.add_lost_nodes(absent)
         self.operators.judge_round()
         for name in sorted(set(re.findall(r'name="fail-count-(r\d+)#', status))):  # An operator has reported them.
             cluster["n1"].run(f"crm_resource --cleanup --resource {name}")
