@@ -162,6 +162,9 @@ class Faults:
     def power_off_replica(self, promoted: str) -> None:
         name = next(host.name for host in self.lab if host.name != promoted)
         self.lab[name].power_off()
+        # A host that returns before its fencing is switched off again.
+        members = partial(self.database.cluster.stack.members, self.lab[promoted])
+        wait_for(lambda: name not in members(), f"the cluster notices the loss of {name}", PATIENCE_S)
         self.database.at_rest()
         self.database.power_on(name)
 
