@@ -78,14 +78,6 @@ why_incomplete() {
 	fi
 }
 
-has_caught_up() {
-	inspect "$node" && is_replicating && holds "$applied,$logged,$received" "$primary_position"
-}
-
-has_caught_up_or_failed() {
-	has_caught_up || is_stuck
-}
-
 # Connect this node's replica to the primary if necessary, and rate it.
 tend_replica() {
 	if [ "$source" = "$promoted" ] && is_replicating && [ "$marked" = 0 ]; then
@@ -101,7 +93,7 @@ tend_replica() {
 	if [ "$source" != "$primary" ] || { ! is_stuck && { [ "$receiving" = No ] || [ "$applying" = No ]; }; }; then
 		follow "$node" "$primary"
 	fi
-	if await 1 has_caught_up_or_failed && ! is_stuck && sql "$node" "SET GLOBAL $MAY_HAVE_LOST = 0"; then
+	if unmark_when_caught_up "$node" "$primary_position"; then
 		rate_sound_replica
 	elif is_stuck; then
 		[ "$apply_error" = 0 ] && apply_error=$receive_error

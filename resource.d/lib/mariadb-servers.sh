@@ -122,6 +122,15 @@ follow() {
 		START SLAVE"
 }
 
+has_caught_up_or_failed() {
+	{ inspect "$1" && is_replicating && holds "$applied,$logged,$received" "$2"; } || is_stuck
+}
+
+# Remove the mark MAY_HAVE_LOST from the replica of node $1, if it soon receives the primary's position $2.
+unmark_when_caught_up() {
+	await 1 has_caught_up_or_failed "$1" "$2" && ! is_stuck && sql "$1" "SET GLOBAL $MAY_HAVE_LOST = 0"
+}
+
 has_applied_or_stopped() {
 	inspect "$server" || return 0
 	holds "$applied,$logged" "$1" || [ "$applying" != Yes ] || is_stuck ||

@@ -21,7 +21,7 @@ FILES = {"my.cnf": ">/etc/mysql/mariadb.conf.d/90-cluster.cnf", "sql": ">account
 ACCOUNT = f"""CREATE DATABASE shop; USE shop; {TABLE};
 CREATE USER client@'%' IDENTIFIED BY 'secret'; GRANT SELECT, INSERT ON shop.* TO client@'%'"""
 MAY_HAVE_LOST = "SELECT @@rpl_semi_sync_slave_delay_master"
-"""The agent's mark. After a start of all servers, a replica has it until its first monitor after the promotion."""
+"""The agent's mark. A server has it from its start until it has caught up with a primary."""
 CAN_TAKE_OVER = "100"
 
 

@@ -121,9 +121,15 @@ CREATE TABLE test.numbers (number INT PRIMARY KEY);
 
     def leave_one_behind(self, primary: Any, replica: Any) -> None:
         """Also give that replica the higher score, so that its promotion has to fetch the writes."""
+        marked = [host.name for host in primary.lab.on() if self._counts_as_crashed(host)]
+        assert not marked, f"no failover is possible, because the servers of {marked} still count as crashed"
         primary.run(f"ip rule add to {replica.address} ipproto tcp sport 3306 blackhole")
         rule = f'<rsc_location id="behind" rsc="mariadb-clone" role="Promoted" node="{replica.name}" score="500"/>'
         primary.run(f"cibadmin --modify --allow-create --scope constraints --xml-text '{rule}'")
+
+    def _counts_as_crashed(self, host: Any) -> bool:
+        """Read the agent's mark, which a server has from its start until it has caught up with a primary."""
+        return bool(host.run("mariadb -BNe 'SELECT @@rpl_semi_sync_slave_delay_master'").stdout.strip() == "1")
 
     def takes_writes(self, host: Any) -> bool:
         return bool(host.run("mariadb -BNe 'SELECT @@read_only'", check=False).stdout.strip() == "0")
