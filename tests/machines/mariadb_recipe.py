@@ -11,6 +11,7 @@ from tests.lab.hosts import wait_until
 from tests.lab.machines import images
 from tests.lab.machines.layers import Image
 from tests.machines.cluster import TIMEOUT_S, Cluster
+from tests.real.support.database_servers import MAY_HAVE_LOST
 from tests.real.support.recipes import Reader, section
 
 PAGE = "mariadb.md"
@@ -20,8 +21,6 @@ SWITCHOVER = ("ha resource move mariadb {node}", "ha resource clear mariadb")
 FILES = {"my.cnf": ">/etc/mysql/mariadb.conf.d/90-cluster.cnf", "sql": ">accounts.sql"}
 ACCOUNT = f"""CREATE DATABASE shop; USE shop; {TABLE};
 CREATE USER client@'%' IDENTIFIED BY 'secret'; GRANT SELECT, INSERT ON shop.* TO client@'%'"""
-MAY_HAVE_LOST = "SELECT @@rpl_semi_sync_slave_delay_master"
-"""The agent's mark. A server has it from its start until it has caught up with a primary."""
 CAN_TAKE_OVER = "100"
 
 

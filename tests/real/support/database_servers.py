@@ -19,6 +19,8 @@ from tests.real.support.legacy_lab import why_no_lab
 PATIENCE_S = 180
 SLOW_GALERA = ("wsrep_provider_options=", "#wsrep_provider_options=")
 """The replacement that galera.md advises for machines that stall. The lab's hosts share a few processors."""
+MAY_HAVE_LOST = "SELECT @@rpl_semi_sync_slave_delay_master"
+"""Reads the MariaDB agent's mark. A server has it from its start until it has caught up with a primary."""
 
 
 def shown(kind: str, page: str) -> str:
@@ -128,8 +130,7 @@ CREATE TABLE test.numbers (number INT PRIMARY KEY);
         primary.run(f"cibadmin --modify --allow-create --scope constraints --xml-text '{rule}'")
 
     def _counts_as_crashed(self, host: Any) -> bool:
-        """Read the agent's mark, which a server has from its start until it has caught up with a primary."""
-        return bool(host.run("mariadb -BNe 'SELECT @@rpl_semi_sync_slave_delay_master'").stdout.strip() == "1")
+        return bool(host.run(["mariadb", "-BNe", MAY_HAVE_LOST]).stdout.strip() == "1")
 
     def takes_writes(self, host: Any) -> bool:
         return bool(host.run("mariadb -BNe 'SELECT @@read_only'", check=False).stdout.strip() == "0")
