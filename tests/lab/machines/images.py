@@ -133,8 +133,14 @@ def pacemaker(version: str = DEBIAN) -> Image:
 
 @functools.cache
 def postgresql() -> Image:
-    """Return Debian 12 with PostgreSQL 15, for which the manual's recipe is written."""
-    return with_packages(debian("12"), "postgresql")
+    """Return Debian 12 with PostgreSQL 15, for which the manual's recipe is written, and with pgBackRest."""
+    return with_packages(debian("12"), "postgresql", "pgbackrest")
+
+
+@functools.cache
+def mariadb() -> Image:
+    """Return Debian 12 with MariaDB 10.11, which starts at boot, as after its installation."""
+    return with_packages(debian("12"), "mariadb-server", "mariadb-backup")
 
 
 @functools.cache
@@ -263,6 +269,7 @@ def build_all() -> None:
         lambda: with_product(quorum_device()),
         lambda: with_product(pacemaker_remote()),
         lambda: with_product(postgresql()),
+        lambda: with_product(mariadb()),
         lambda: with_product(fips_provider()),
         lambda: [rpms.package(release) for release in (1, 2)],
         ntfy,
