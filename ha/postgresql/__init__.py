@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The agent ocf:heartbeat:PostgreSQL and the command `ha-postgresql`, for Debian's PostgreSQL 15 and later.
 
-The stock agent pgsql checks and stops the server. This package adds the steps that pgsql leaves to the operator: the
-first copy, a safe choice of the next primary, and the return of a former one. Six rules keep acknowledged writes:
+The agent starts, checks, promotes, demotes, rewinds and stops the server. Seven rules keep acknowledged writes:
 
 1. A commit waits for one replica, so two servers have it. The agent asks the server whether that is in effect.
 2. A promotion needs the answers of all servers but one, so one of those two answers. The promoted server first
@@ -14,16 +13,39 @@ first copy, a safe choice of the next primary, and the return of a former one. S
 5. A stray is a server on a timeline that the agent did not make, and that the others lack. It counts as not answering,
    and is never rewound.
 6. A copy of the data is promoted only after it has streamed, or if it is marked.
+7. A server counts in an election only after it has replayed its own WAL, because its position is too low until then.
+
+A server that answers is alive, even with a refusal. A monitor reports what would keep a failover from working, and the
+score of a replica says whether it could replace the primary now.
 
 The agent runs during a failover, so it imports little, and reaches the cluster only through Pacemaker's commands.
 
-positions   where a server's WAL ends, and rules 2, 3, 5 and 6 as pure functions
-settings    rule 1 as pure functions
-server      the local server's files and programs, and queries to any server
-cluster     promotion scores, and the mark of the sole copy
+Pure functions:
+
+positions   where a server's WAL ends, and rules 2, 3, 5 and 6
+election    the promotion scores
+settings    rule 1
+health      the warnings of a monitor
+control     the control file
+
+Access to the outside, which the tests replace with a fake:
+
+clock       waiting
+server      the local server's files, programs and processes
+queries     SQL for any server
+wal         WAL files, and the archive
+cluster     the scores in the cluster, and the mark of the sole copy
+
+The agent's steps:
+
+memory      what one action passes on to the next
+stopping    a stop within a time limit
 timelines   the records of the cluster's own timelines, and the search for strays
-replica     following a primary, and the rewind
+rewinding   the rewind
+replica     starting, following a primary, and rating
 primary     promotion, demotion, and committing alone
+monitoring  the monitor
 agent       the OCF actions
-command     `ha-postgresql`
+
+`ha-postgresql` is in `command`.
 """

@@ -4,24 +4,28 @@
 from __future__ import annotations
 
 import os
-import subprocess
 import sys
-import time
 from collections.abc import Mapping
 from pathlib import Path
 
 from ha.lib.errors import Error
-from ha.postgresql.cluster import Cluster, Score
+from ha.postgresql.cluster import Cluster
+from ha.postgresql.election import Score
+from ha.postgresql.health import State
+from ha.postgresql.memory import Memory
+from ha.postgresql.monitoring import WITHOUT_WAL, Monitor
 from ha.postgresql.primary import Primary, UnsafePrimary
+from ha.postgresql.queries import Queries
 from ha.postgresql.replica import Replica
-from ha.postgresql.server import ANSWER_TIMEOUT_S, SOCKETS, NotInstalled, Server, State, has_process, node_names
+from ha.postgresql.server import NoAnswer, NoConnection, NotInstalled, Server, has_process, node_names
+from ha.postgresql.settings import SOURCE
 from ha.postgresql.timelines import Timelines
+from ha.postgresql.wal import Wal
 
 SUCCESS, FAILED, INVALID, NOT_INSTALLED, NOT_RUNNING, PROMOTED, DEGRADED, DEGRADED_PROMOTED = 0, 1, 2, 5, 7, 8, 190, 191
 FAILED_PROMOTED = 9
 SETUP = "on the node with the data, run ha-postgresql setup for the unprepared others, and then ha resource cleanup"
-GRACE_S = 25
-"""How long a replica may be without WAL before its monitor reports that. A failover must not count."""
+DEFAULT_TIMEOUT_MS = 60_000
 CATCH_UP_TIMEOUT_S = 15
 
 
@@ -30,24 +34,32 @@ def report(reason: object) -> None:
 
 
 class Agent:
-    def __init__(self, server: Server, cluster: Cluster, environment: Mapping[str, str]) -> None:
-        self._server, self._cluster, self._environment = server, cluster, environment
-        timelines = Timelines(server, cluster)
-        self._replica = Replica(server, cluster, timelines)
-        self._primary = Primary(server, cluster, self._replica, timelines)
-        self._without_wal = server.run_file("without-wal")
-        """Has the time since which monitors have found the replica without WAL."""
+    def __init__(
+        self, server: Server, queries: Queries, wal: Wal, cluster: Cluster, environment: Mapping[str, str]
+    ) -> None:
+        self._server, self._queries, self._cluster, self._environment = server, queries, cluster, environment
+        self._memory = memory = Memory(server.run_file("memory"), server.clock)
+        timelines = Timelines(server, queries, cluster)
+        self._replica = Replica(server, queries, wal, cluster, timelines, memory)
+        self._primary = Primary(server, queries, wal, cluster, self._replica, timelines)
+        self._monitor = Monitor(server, queries, wal, cluster, memory, self._replica, self._primary)
+        timeout_ms = environment.get("OCF_RESKEY_CRM_meta_timeout") or DEFAULT_TIMEOUT_MS
+        self._deadline = server.clock.now() + int(timeout_ms) / 1000
 
-    def _stock(self, action: str) -> int:
-        """Run the stock agent pgsql in its mode without replication."""
-        server = self._server
-        parameters = {
-            "pgctl": server.programs / "pg_ctl", "psql": server.programs / "psql", "pgdata": server.data,
-            "config": server.config / "postgresql.conf", "socketdir": SOCKETS, "pgport": server.port,
-            "pgdb": "postgres",
-        }  # fmt: skip
-        environment = {**self._environment, **{f"OCF_RESKEY_{name}": str(each) for name, each in parameters.items()}}
-        return subprocess.run([_stock_agent(environment), action], env=environment, check=False).returncode
+    def run(self, action: str) -> int:
+        """Run an action, and return its exit code."""
+        try:
+            return int(getattr(self, action.replace("-", "_"))())
+        except UnsafePrimary as error:
+            self._cluster.set_score(None)
+            report(error)
+            return FAILED_PROMOTED if action == "monitor" else FAILED
+        except (Error, OSError) as error:
+            report(error)
+            return NOT_INSTALLED if isinstance(error, NotInstalled) else FAILED
+
+    def _time_left_s(self) -> float:
+        return self._deadline - self._server.clock.now()
 
     def _notified(self, name: str) -> set[str]:
         return set(self._environment.get(f"OCF_RESKEY_CRM_meta_notify_{name}_uname", "").split())
@@ -60,29 +72,37 @@ class Agent:
         if self._cluster.node not in self._cluster.nodes or not self._cluster.others:
             raise NotInstalled(f"node_list must name {self._cluster.node} and at least one other node")
         self._check_prepared()
-        if not _stock_agent(self._environment).exists():
-            raise NotInstalled("the agent pgsql is not installed", "install the package resource-agents")
+
+    def _role(self) -> tuple[bool, State | None]:
+        """Return whether the running server is a primary, and its state unless it cannot be asked."""
+        try:
+            state = self._queries.state()
+        except (NoConnection, NoAnswer) as error:
+            print(f"taking the server's role from its files: {error}", file=sys.stderr)
+            return self._server.is_primary_by_files(), None
+        return state.is_primary, state
 
     def validate_all(self) -> int:
         self._check_node()
         self._server.configured("port")  # fails on a mistake in its settings
-        return self._stock("validate-all")
+        return SUCCESS
 
     def start(self) -> int:
         self._check_node()
-        self._without_wal.unlink(missing_ok=True)
+        self._memory.clear()
         if not self._server.pid():
             self._replica.start()
-        elif self._server.is_primary():
+        is_primary, state = self._role()
+        if is_primary:
             raise Error("the server runs as a primary, although the cluster has not promoted it")
+        # With any other wrong setting the server may run, because a promotion elsewhere may need its answer.
+        if state and state.settings.in_effect[SOURCE].value and (error := state.settings.uncontrolled(SOURCE)):
+            raise Error(error.text, "remove it there")
         self._replica.join(may_rewind=True)
         return SUCCESS
 
     def stop(self) -> int:
-        if self._server.pid():
-            self._stock("stop")
-        if self._server.pid():  # pgsql also reports success if it finds a mistake in the configuration.
-            self._server.stop()
+        self._server.stop(self._time_left_s())
         self._cluster.set_score(None)
         return SUCCESS
 
@@ -90,56 +110,22 @@ class Agent:
         if not self._server.pid():
             return NOT_RUNNING
         self._check_prepared()  # Debian starts an empty server after the installation, which looks like a primary.
-        if link := self._environment.get("HA_PIDFILE"):
-            Path(link).unlink(missing_ok=True)
-            Path(link).symlink_to(self._server.pid_file)
-        if self._stock("monitor") != SUCCESS:
-            return FAILED
-        state = self._server.state()
+        self._link_pid_file()
         is_probe = self._environment.get("OCF_RESKEY_CRM_meta_interval", "0") == "0"
-        if not state.is_primary:
-            return SUCCESS if is_probe else self._monitor_replica(state)
-        self._primary.check_timeline(state.timeline)
-        self._cluster.set_score(Score.PRIMARY)  # Without it, the cluster would demote a primary that its probe finds.
-        return PROMOTED if is_probe else self._monitor_primary(state)
+        finding = self._monitor.examine(self._environment.get("OCF_RESKEY_monitor_sql", ""), is_probe=is_probe)
+        if not finding.warnings:
+            return PROMOTED if finding.is_primary else SUCCESS
+        report("; ".join(finding.warnings))
+        return DEGRADED_PROMOTED if finding.is_primary else DEGRADED
 
-    def _monitor_primary(self, state: State) -> int:
-        warning = state.settings.warning()
-        try:
-            self._primary.review(state.settings)
-        except UnsafePrimary:
-            raise
-        except Error as error:
-            warning = error
-        if warning:
-            report(warning)
-            return DEGRADED_PROMOTED
-        return PROMOTED
-
-    def _monitor_replica(self, state: State) -> int:
-        if obstacle := state.settings.obstacle_to_promotion():
-            self._replica.join(may_rewind=False)  # It loses its score, but may still confirm commits.
-            report(f"the replica cannot be promoted: {obstacle}")
-            return DEGRADED
-        is_caught_up = self._replica.is_caught_up()
-        if is_caught_up is not None:
-            self._replica.record_streaming(state)
-            self._cluster.set_score(Score.CAUGHT_UP if is_caught_up else Score.BEHIND)
-        elif not self._without_wal.exists():
-            # The primary may just have failed, and a search for it would delay the promotion.
-            self._without_wal.write_text(str(time.monotonic()))
-            return SUCCESS
-        elif reason := self._replica.join(may_rewind=False):
-            if time.monotonic() - float(self._without_wal.read_text() or 0) < GRACE_S:
-                return SUCCESS
-            report(f"the replica receives no WAL: {reason}")
-            return DEGRADED
-        self._without_wal.unlink(missing_ok=True)
-        # Every server reports this. If it moved with the primary, a roll would stop for a new problem.
-        if warning := state.settings.warning():
-            report(warning)
-            return DEGRADED
-        return SUCCESS
+    def _link_pid_file(self) -> None:
+        """Let the cluster watch the server's process, so that it need not wait for the next monitor."""
+        if link := self._environment.get("HA_PIDFILE"):
+            try:
+                Path(link).unlink(missing_ok=True)
+                Path(link).symlink_to(self._server.pid_file)
+            except OSError as error:
+                print(f"the server's process is not watched: {error}", file=sys.stderr)
 
     def promote(self) -> int:
         running = (self._notified("active") - self._notified("stop")) | self._notified("start")
@@ -150,11 +136,17 @@ class Agent:
         return SUCCESS
 
     def demote(self) -> int:
-        self._without_wal.unlink(missing_ok=True)
+        self._memory.clear()
         if not self._server.pid():
+            self._server.stop(self._time_left_s())  # Its sessions may still run.
             self._cluster.set_score(None)
-        elif (state := self._server.state(ANSWER_TIMEOUT_S)).is_primary:
-            self._primary.demote(state, will_stop=self._cluster.node in self._notified("stop"))
+            return SUCCESS
+        is_primary, state = self._role()
+        if is_primary:
+            successors = self._notified("promote") or set(self._cluster.others)
+            self._primary.demote(state, successors, self._time_left_s())
+            if self._cluster.node not in self._notified("stop"):
+                self._replica.start()
         return SUCCESS
 
     def notify(self) -> int:
@@ -168,17 +160,17 @@ class Agent:
         elif event == "post-start":
             self._after_start()
         elif event == "post-stop":
-            is_last = len(self._cluster.nodes) == 2 and self._notified("stop") == set(self._cluster.others)
-            if is_last and self._checked_state().is_primary:
-                self._primary.commit_alone()
+            self._after_stop()
+        elif event == "post-demote":
+            self._renew_score()
         return SUCCESS
 
-    def _checked_state(self) -> State:
-        """Return the server's state. Raise UnsafePrimary if it was promoted by hand since the last monitor."""
-        state = self._server.state(ANSWER_TIMEOUT_S)
-        if state.is_primary:
-            self._primary.check_timeline(state.timeline)
-        return state
+    def _checked_role(self) -> tuple[bool, State | None]:
+        """Like `_role`, but raise UnsafePrimary if the server was promoted by hand since the last monitor."""
+        is_primary, state = self._role()
+        if is_primary:
+            self._primary.check_timeline(state.timeline if state else None)
+        return is_primary, state
 
     def _promoted_node(self) -> str:
         if len(nodes := self._notified("promote") & self._cluster.nodes) != 1:
@@ -187,23 +179,33 @@ class Agent:
 
     def _after_promotion(self, node: str) -> None:
         if node == self._cluster.node:
-            if self._checked_state().is_primary:
+            if self._checked_role()[0]:
                 self._cluster.set_score(Score.PRIMARY)
-        elif not self._replica.has_source():
-            self._without_wal.write_text(str(time.monotonic()))  # If this fails, the next monitor acts at once.
+        elif not self._replica.source():
+            self._memory.record(WITHOUT_WAL, True)  # If this fails, the next monitor acts at once.
             self._replica.follow_promoted(node)
-        self._without_wal.unlink(missing_ok=True)
+        self._memory.record(WITHOUT_WAL, False)
 
     def _after_start(self) -> None:
-        if (state := self._checked_state()).is_primary:
-            self._primary.review(state.settings, CATCH_UP_TIMEOUT_S)
+        is_primary, state = self._checked_role()
+        if is_primary:
+            if state and (problem := self._primary.review(state.settings, CATCH_UP_TIMEOUT_S)):
+                raise problem
         # While the promotions of others keep failing for lack of the sole copy's writes, no monitor renews its score.
         elif not self._notified("promote") or self._cluster.node in self._cluster.sole_copies():
             self._replica.join(may_rewind=False)
 
+    def _after_stop(self) -> None:
+        is_last = len(self._cluster.nodes) == 2 and self._notified("stop") == set(self._cluster.others)
+        if is_last and self._checked_role()[0]:
+            self._primary.commit_alone()
+        else:
+            self._renew_score()
 
-def _stock_agent(environment: Mapping[str, str]) -> Path:
-    return Path(environment.get("OCF_ROOT", "/usr/lib/ocf"), "resource.d/heartbeat/pgsql")
+    def _renew_score(self) -> None:
+        """Rate a replica after a change elsewhere, unless that would delay a promotion or the replica's stop."""
+        if not (self._notified("promote") or self._cluster.node in self._notified("stop") or self._checked_role()[0]):
+            self._replica.join(may_rewind=False)
 
 
 def main(action: str, environment: Mapping[str, str]) -> int:
@@ -226,14 +228,10 @@ def main(action: str, environment: Mapping[str, str]) -> int:
         return absent.get(action, NOT_INSTALLED if isinstance(error, NotInstalled) else INVALID)
     try:
         with server.locked():
-            return int(getattr(Agent(server, cluster, environment), action.replace("-", "_"))())
-    except UnsafePrimary as error:
-        cluster.set_score(None)
+            return Agent(server, Queries(server), Wal(server), cluster, environment).run(action)
+    except OSError as error:
         report(error)
-        return FAILED_PROMOTED if action == "monitor" else FAILED
-    except (Error, OSError) as error:
-        report(error)
-        return NOT_INSTALLED if isinstance(error, NotInstalled) else FAILED
+        return FAILED
 
 
 if __name__ == "__main__":

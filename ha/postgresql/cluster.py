@@ -5,24 +5,12 @@ from __future__ import annotations
 
 import subprocess
 import sys
-from enum import IntEnum
 from pathlib import Path
 from typing import NamedTuple
 from xml.etree import ElementTree
 
 from ha.lib.errors import Error
-
-
-class Score(IntEnum):
-    """Scores only choose whom the cluster tries first. The promotion itself checks whether it is safe."""
-
-    PRIMARY = 1000
-    CAUGHT_UP = 100
-    MOST_ADVANCED = 10
-    """There is no primary, and no server that answers has more."""
-    BEHIND = 5
-    NEVER = -1_000_000
-    """-INFINITY. Without any score, a constraint could still have the primary demoted in favour of this server."""
+from ha.postgresql.election import Score
 
 
 def run_tool(folder: Path, name: str, *arguments: str) -> str:

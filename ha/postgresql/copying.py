@@ -13,8 +13,10 @@ from ha.lib import whole_file
 from ha.lib.errors import Error
 from ha.postgresql.cluster import Cluster, run_tool
 from ha.postgresql.positions import primary_of
-from ha.postgresql.replica import IS_CAUGHT_UP, new_copy_marker, rewind_marker, timestamp
-from ha.postgresql.server import Server, node_names, wait_until
+from ha.postgresql.queries import Queries
+from ha.postgresql.replica import new_copy_marker
+from ha.postgresql.rewinding import rewind_marker, timestamp
+from ha.postgresql.server import NoConnection, Server, node_names, wait_until
 from ha.postgresql.timelines import Timelines
 from ha.root import Root
 
@@ -48,7 +50,7 @@ def is_managed(server: Server) -> bool:
 
 
 def runs_as_primary(server: Server) -> bool:
-    return bool(server.pid()) and server.is_primary()
+    return bool(server.pid()) and server.is_primary_by_files()
 
 
 def copy(server: Server) -> None:
@@ -58,7 +60,7 @@ def copy(server: Server) -> None:
         raise Error("the cluster does not manage this server", f"run on the primary's node: ha-postgresql setup {node}")
     _check_replaceable(server)
     cluster = Cluster(TOOLS, resource.name, node, frozenset(resource.nodes))
-    answers, errors, _ = Timelines(server, cluster).survey(cluster.others, with_own=False)
+    answers, errors, _ = Timelines(server, Queries(server), cluster).survey(cluster.others, with_own=False)
     if (source := primary_of(answers)) is None:
         raise Error("; ".join(["no primary answers", *(f"{name}: {text}" for name, text in errors.items())]))
     if replace_data(server, source):
@@ -72,9 +74,14 @@ def _check_replaceable(server: Server) -> None:
     """Refuse a server that may hold one of the two copies of a write that is later than the new copy."""
     if not (is_managed(server) and server.pid()):
         return
-    if server.is_primary():
+    if server.is_primary_by_files():
         raise Error("this node's server is the primary, so its data stays")
-    if server.query(IS_CAUGHT_UP):
+    try:
+        state = Queries(server).state()
+    except NoConnection as error:
+        remedy = "ban the resource from this node, repeat this command, and then remove the ban"
+        raise Error(f"this node's server may follow the primary: {error}", remedy) from error
+    if state.is_streaming:
         raise Error("this node's server follows the primary, so its data stays")
 
 

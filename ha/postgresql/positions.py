@@ -33,6 +33,13 @@ class Position(NamedTuple):
     is_primary: bool
     approved_timeline: str = ""
     """The name of the last unsigned timeline that this server's agent has made, or received from a primary."""
+    has_replayed: bool = True
+    """False while a started server replays its own WAL. Until then, `lsn` is too low."""
+    unreached: frozenset[str] = frozenset()
+    """The other replicas that this one's agent could not ask in its last attempt."""
+    needed_slot: str = ""
+    """The server's primary_slot_name."""
+    slots: frozenset[str] = frozenset()
 
     @property
     def is_approved(self) -> bool:
@@ -107,6 +114,11 @@ def _is_stray(server: Position, answers: Mapping[str, Position], nodes: Set[str]
     # A single server outside the timeline cannot have acknowledged a write, unless it is marked.
     is_shared = len(holders) > 1 and len(nodes - holders) <= 1
     return not is_shared or bool(sole_copies)
+
+
+def possible_forks(primary: Position, checkpoint_timeline: int) -> list[Switch]:
+    """Return the primary's promotions that a server with a checkpoint on this timeline may not have followed."""
+    return [each for each in primary.history if each.timeline >= checkpoint_timeline]
 
 
 def copy_record(position: Position) -> str:

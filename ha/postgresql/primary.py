@@ -3,22 +3,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Set
+import sys
+from collections.abc import Callable, Set
 from typing import NoReturn
 
 from ha.lib.errors import Error
 from ha.postgresql.cluster import Cluster
+from ha.postgresql.health import Sender, State
 from ha.postgresql.positions import Position, most_advanced
+from ha.postgresql.queries import Queries
 from ha.postgresql.replica import Replica
-from ha.postgresql.server import WRITTEN_TIMELINE, Server, State, wait_until
+from ha.postgresql.server import Server
 from ha.postgresql.settings import CONFIRMERS, SOURCE, Settings, waits_for_replica
 from ha.postgresql.timelines import Timelines, stray_error
+from ha.postgresql.wal import HISTORIES, Wal
 
 STALL_TIMEOUT_S = 10
 RELOAD_TIMEOUT_S = 3
-PROMOTE = """SELECT pg_promote(false);
-DO $$ BEGIN WHILE pg_is_in_recovery() LOOP PERFORM pg_sleep(0.005); END LOOP; END $$"""
-"""pg_promote itself would look only every 100 ms."""
+HISTORY_LIMIT_S = 2
+"""The time that restore_command gets to show which timelines the archive has already."""
 
 
 class UnsafePrimary(Error):
@@ -26,8 +29,11 @@ class UnsafePrimary(Error):
 
 
 class Primary:
-    def __init__(self, server: Server, cluster: Cluster, replica: Replica, timelines: Timelines) -> None:
-        self._server, self._cluster, self._replica, self._timelines = server, cluster, replica, timelines
+    def __init__(
+        self, server: Server, queries: Queries, wal: Wal, cluster: Cluster, replica: Replica, timelines: Timelines
+    ) -> None:
+        self._server, self._queries, self._wal, self._cluster = server, queries, wal, cluster
+        self._replica, self._timelines, self._clock = replica, timelines, server.clock
 
     def promote(self, peers: Set[str]) -> None:
         """Promote the server once it has every acknowledged write. `peers` are the other nodes with a server."""
@@ -41,7 +47,7 @@ class Primary:
         if own.is_primary:
             return
         if error := self._wrong_setting():
-            cluster.set_score(None)
+            self._replica.set_score(None)
             raise error
         sole_copies = cluster.sole_copies()
         best = most_advanced(cluster.node, answers, cluster.nodes, sole_copies)
@@ -52,45 +58,51 @@ class Primary:
             own = self._catch_up(best, answers[best])
         for node in sole_copies - {cluster.node}:
             cluster.unmark_sole_copy(node)
-        if not peers - strays:
+        if len(answers) == 1:
             self.commit_alone()
         self._timelines.sign_next(own.timeline)
-        self._timelines.approve(int(server.query(f"{PROMOTE}; SELECT {WRITTEN_TIMELINE}").split()[-1], 16))
+        self._wal.open_archive(HISTORIES, HISTORY_LIMIT_S)
+        try:
+            self._timelines.approve(self._queries.promote())
+        finally:
+            self._wal.close_archive()
 
     def _wrong_setting(self) -> Error | None:
-        settings = self._server.state().settings
+        settings = self._queries.state().settings
         if error := settings.obstacle_to_promotion():
             return error
         if not waits_for_replica(settings.in_effect[CONFIRMERS].value, self._cluster.others):
             return Error(f"the server does not have the agent's {CONFIRMERS}", f"see {self._server.log}")
         return None
 
-    def check_timeline(self, timeline: int) -> None:
-        """Raise UnsafePrimary if the running primary is a stray."""
-        if self._timelines.is_approved(timeline):
+    def check_timeline(self, timeline: int | None) -> None:
+        """Raise UnsafePrimary if the running primary is a stray. The timeline is None if the server cannot be asked."""
+        if self._timelines.is_approved(timeline or self._wal.newest_timeline()):
             return
-        if not self._timelines.counts(self._cluster.node):
+        if timeline is None or not self._timelines.counts(self._cluster.node):
             raise UnsafePrimary(str(stray_error()))
         self._timelines.approve(timeline)
 
-    def review(self, settings: Settings, timeout_s: float = 0) -> None:
+    def review(self, settings: Settings, timeout_s: float = 0) -> Error | None:
         """Check the running primary's settings, and whether it must commit alone.
 
-        Raise UnsafePrimary if it acknowledges unprotected writes, and Error for a lesser problem.
+        Raise UnsafePrimary if it acknowledges unprotected writes, and return a lesser problem.
         """
         server, cluster = self._server, self._cluster
         sole_copies = cluster.sole_copies()
         if danger := settings.danger_to_commits(cluster.others, is_sole_copy=cluster.node in sole_copies):
             self._give_up(danger)
         if error := settings.uncontrolled(SOURCE, CONFIRMERS):
-            raise error
+            return error
         self._review_sole_copy(sole_copies, timeout_s)
         if cluster.node in sole_copies or waits_for_replica(settings.in_effect[CONFIRMERS].value, cluster.others):
-            return
+            return None
         # The role file is right again, but a server ignores all its files while one of them has a syntax error.
         server.reload()
-        if not wait_until(lambda: not self._wrong_setting(), RELOAD_TIMEOUT_S) and (error := self._wrong_setting()):
+        self._clock.wait_until(lambda: not self._wrong_setting(), RELOAD_TIMEOUT_S)
+        if error := self._wrong_setting():
             self._give_up(error)
+        return None
 
     def _give_up(self, cause: Error) -> NoReturn:
         """Raise UnsafePrimary. The server may have committed alone, so its successor must get its answer."""
@@ -106,23 +118,34 @@ class Primary:
             raise Error(f"the server has diverged from the one on {node}, which has later writes")
         self._replica.connect(node)
         try:
-            while (own := self._server.position()).rank < target.rank:
-                if not wait_until(lambda: self._server.position() != own, STALL_TIMEOUT_S):
+            self._queries.release_replay()
+            while (own := self._queries.position()).rank < target.rank:
+                if not self._clock.wait_until(lambda: self._queries.position() != own, STALL_TIMEOUT_S):
                     raise Error(f"the server cannot fetch the last writes from {node}", f"see {self._server.log}")
         finally:
             self._replica.disconnect()
         return own
 
-    def demote(self, state: State, *, will_stop: bool) -> None:
-        """Shut down cleanly, which sends all WAL to the replicas, and start again as one."""
-        self._server.query("CHECKPOINT")  # Clients still work during this one, and it shortens that of the shutdown.
-        self._server.stop()
+    def demote(self, state: State | None, successors: Set[str], limit_s: float) -> None:
+        """Shut down, which sends all WAL to the replicas. `state` is None if the server cannot be asked."""
+        began = self._clock.now()
+        if state:
+            try:  # Clients still work during this checkpoint, and it shortens that of the shutdown.
+                self._queries.checkpoint(limit_s / 4)
+            except Error as error:
+                print(f"shutting down without a checkpoint before: {error}", file=sys.stderr)
+
+        def is_received(lsn: int) -> bool:
+            return any(each.lsn > lsn for each in self._queries.positions(successors).positions.values())
+
+        self._server.stop(limit_s - (self._clock.now() - began), is_received)
         # A setting may have changed since the last monitor. A stray gets no mark, with which it would win.
-        danger = state.settings.danger_to_commits(self._cluster.others, is_sole_copy=False)
-        if danger and self._timelines.is_approved(state.timeline):
+        danger = state and state.settings.danger_to_commits(self._cluster.others, is_sole_copy=False)
+        if state and danger and self._timelines.is_approved(state.timeline):
             self._cluster.mark_sole_copy()
-        if not will_stop:
-            self._replica.start()
+
+    def commits_alone(self) -> bool:
+        return self._server.settings().get(CONFIRMERS) == ""
 
     def commit_alone(self) -> None:
         self._cluster.mark_sole_copy()
@@ -136,7 +159,7 @@ class Primary:
         if cluster.node not in sole_copies:
             server.configure(synchronous_standby_names=cluster.synchronous_names)
             return
-        if wait_until(lambda: self._has_replica("state = 'streaming'"), timeout_s):
+        if self._await_replica(lambda each: each.state == "streaming", timeout_s):
             server.configure(synchronous_standby_names=cluster.synchronous_names)
             if self._is_replicated():
                 cluster.unmark_sole_copy(cluster.node)
@@ -145,12 +168,15 @@ class Primary:
 
     def _is_replicated(self) -> bool:
         """Return True once commits wait for a replica, and that has all earlier ones."""
-        if not wait_until(lambda: self._has_replica("sync_state = 'quorum'"), STALL_TIMEOUT_S / 2):
+        if not self._await_replica(lambda each: each.confirms, STALL_TIMEOUT_S / 2):
             return False
         # The checkpointer is the process that makes commits wait. It reloads its settings before a checkpoint.
-        lsn = self._server.query("CHECKPOINT; SELECT pg_current_wal_flush_lsn()")
-        return wait_until(lambda: self._has_replica(f"flush_lsn >= '{lsn}'"), STALL_TIMEOUT_S / 2)
+        self._queries.checkpoint()
+        lsn = self._queries.flushed_lsn()
+        return self._await_replica(lambda each: each.flushed_lsn >= lsn, STALL_TIMEOUT_S / 2)
 
-    def _has_replica(self, condition: str) -> bool:
-        names = self._server.query(f"SELECT application_name FROM pg_stat_replication WHERE {condition}")
-        return not self._cluster.nodes.isdisjoint(names.splitlines())
+    def _await_replica(self, test: Callable[[Sender], bool], timeout_s: float) -> bool:
+        def is_found() -> bool:
+            return any(each.name in self._cluster.nodes and test(each) for each in self._queries.senders())
+
+        return self._clock.wait_until(is_found, timeout_s)

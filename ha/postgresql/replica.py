@@ -3,27 +3,37 @@
 
 from __future__ import annotations
 
-import os
 import re
-import sys
-import time
 from collections.abc import Set
 from pathlib import Path
 
-from ha.lib import whole_file
 from ha.lib.errors import Error
-from ha.postgresql.cluster import Cluster, Score
-from ha.postgresql.positions import Position, copy_record, has_advanced, most_advanced, primary_of
-from ha.postgresql.server import RECEIVER, Server, State, wait_until
+from ha.postgresql.cluster import Cluster
+from ha.postgresql.election import Rating, Score, Survey, can_elect_without, rate_follower, score_as_candidate
+from ha.postgresql.health import State
+from ha.postgresql.memory import Memory
+from ha.postgresql.positions import Position, copy_record, has_advanced, primary_of
+from ha.postgresql.queries import REPLAYED_START, UNREACHED, Queries
+from ha.postgresql.rewinding import COPY, Rewinder, foreign_data_error, rewind_marker
+from ha.postgresql.server import ANSWER_TIMEOUT_S, STARTING, NoAnswer, NoConnection, Server
 from ha.postgresql.settings import SOURCE
-from ha.postgresql.timelines import STRAY, Survey, Timelines, stray_error
+from ha.postgresql.timelines import STRAY, Timelines, stray_error
+from ha.postgresql.wal import ALL_FILES, SEGMENTS, Wal
 
-COPY = "to replace its data, run on that node: ha-postgresql copy"
 CONNECT_TIMEOUT_S = 3
-HAS_REPLAYED = """SELECT wait_event = 'RecoveryRetrieveRetryInterval' FROM pg_stat_activity
-WHERE backend_type = 'startup'"""
-IS_CAUGHT_UP = f"SELECT latest_end_lsn - flushed_lsn < 16 * 1024 * 1024 FROM {RECEIVER}"
-CHECKPOINT_TIMELINE = "SELECT timeline_id FROM pg_control_checkpoint()"
+RESTORE_LIMIT_S = 30
+"""The time that restore_command gets for one file."""
+RECOVERY_WAIT_S, URGENT_RECOVERY_WAIT_S = 15, 2
+"""How long a start waits for the replay of the server's own WAL. The second applies if it holds up a promotion."""
+SCORE = "score"
+
+
+class NeedsRestart(Error):
+    """Only a restart lets the replica follow the primary."""
+
+
+class Recovering(Error):
+    """The server has not replayed its own WAL, so its position is not known."""
 
 
 def new_copy_marker(server: Server) -> Path:
@@ -31,43 +41,104 @@ def new_copy_marker(server: Server) -> Path:
     return server.beside_data("never-streamed")
 
 
-def rewind_marker(server: Server) -> Path:
-    """Return the file that exists while a rewind has left the data inconsistent."""
-    return server.beside_data("rewinding")
-
-
-def timestamp() -> str:
-    return time.strftime("%Y%m%d-%H%M%S")
-
-
 class Replica:
-    def __init__(self, server: Server, cluster: Cluster, timelines: Timelines) -> None:
-        self._server, self._cluster, self._timelines = server, cluster, timelines
+    def __init__(
+        self, server: Server, queries: Queries, wal: Wal, cluster: Cluster, timelines: Timelines, memory: Memory
+    ) -> None:
+        self._server, self._queries, self._wal, self._cluster = server, queries, wal, cluster
+        self._timelines, self._memory, self._clock = timelines, memory, server.clock
+        self._rewinder = Rewinder(server, queries, wal, timelines)
+
+    # Starting --------------------------------------------------------------------------------------------------------
 
     def start(self) -> None:
-        """Start the server without a connection, and wait until it has replayed all of its own WAL."""
+        """Start the server without a connection. If its recovery takes long, that goes on under the monitors."""
         server = self._server
-        if rewind_marker(server).exists():
+        if server.exists(rewind_marker(server)):
             raise Error("an interrupted rewind has left the data unusable", COPY)
-        if not (server.data / "PG_VERSION").exists():
+        if not server.exists(server.data / "PG_VERSION"):
             raise Error(f"{server.data} has no database", COPY)
-        server.configure(primary_conninfo="", synchronous_standby_names=self._cluster.synchronous_names)
-        server.write(server.data / "standby.signal", "")
-        server.start()
-        settings = server.state().settings
-        # With any other wrong setting the server may run, because a promotion elsewhere may need its answer.
-        if settings.in_effect[SOURCE].value and (error := settings.uncontrolled(SOURCE)):
-            raise Error(error.text, "remove it there")
-        self._await_replay()
-        own, marker = server.position(), new_copy_marker(server)
+        if server.exists(server.data / "recovery.signal"):
+            raise Error("the data has a recovery.signal", "finish the restore by hand, outside the cluster")
+        server.stop()  # The sessions of a crashed server may still run.
+        if not server.exists(server.standby_signal):
+            self._wal.keep_unarchived()
+        names = self._cluster.synchronous_names
+        server.configure(primary_conninfo="", synchronous_standby_names=names, **{REPLAYED_START: ""})
+        server.write(server.standby_signal, "")
+        self._wal.close_archive()
+        if self._is_from_backup():
+            self._wal.open_archive(ALL_FILES, RESTORE_LIMIT_S)
+        self._launch()
+
+    def _is_from_backup(self) -> bool:
+        """Return True for data that the operator has restored. It has no WAL of its own, and needs the archive's."""
+        label = self._server.read(self._server.data / "backup_label")
+        return bool(label) and "pg_rewind" not in label and not self._server.exists(new_copy_marker(self._server))
+
+    def _launch(self) -> None:
+        """Start the process. If it ends because its WAL has raised a limit, start it again with the new value."""
+        server = self._server
+        while True:
+            limits, began = server.control().limits, self._clock.now()
+            server.launch(limits, URGENT_RECOVERY_WAIT_S)
+            self._await_recovery(began)
+            if server.pid():
+                return
+            if server.control().limits == limits:
+                raise Error("the server does not start", f"see {server.log}")
+            server.stop()
+
+    def _await_recovery(self, began: float) -> None:
+        def is_over() -> bool:
+            if not self._server.pid() or not self._is_recovering():
+                return True
+            return self._clock.now() - began >= URGENT_RECOVERY_WAIT_S and self._holds_up_promotion()
+
+        self._clock.wait_until(is_over, RECOVERY_WAIT_S)
+
+    def _is_recovering(self) -> bool:
+        try:
+            self.replayed_state()
+        except (Recovering, NoAnswer):
+            return True
+        except NoConnection:
+            return not self._server.admits_logins()
+        return False
+
+    def _holds_up_promotion(self) -> bool:
+        cluster = self._cluster
+        answers = self._timelines.survey(cluster.others, with_own=False).answers
+        if primary_of(answers):
+            return False
+        return can_elect_without(cluster.node, answers, cluster.nodes, cluster.sole_copies())
+
+    def replayed_state(self) -> State:
+        """Return the state of a server that has replayed its own WAL. From then on, it counts in an election."""
+        server = self._server
+        if server.phase() == STARTING:
+            raise Recovering("the server is still recovering", f"see {server.log}")
+        state = self._queries.state()
+        if state.has_replayed:
+            return state
+        if not state.awaits_wal:
+            raise Recovering("the server has not replayed its own WAL yet", f"see {server.log}")
+        own, marker = self._queries.position(), new_copy_marker(server)
         self._timelines.disown_next(own.timeline)
-        if marker.exists() and not server.read(marker):
+        if server.exists(marker) and not server.read(marker):
             server.write(marker, copy_record(own))
+        server.configure(**{REPLAYED_START: state.start_time})
+        if not self._clock.wait_until(lambda: self._queries.position().has_replayed, CONNECT_TIMEOUT_S):
+            cause = state.settings.uncontrolled(SOURCE) or Error("it does not reload its files", f"see {server.log}")
+            raise Recovering(f"the server does not count in an election: {cause}")
+        return state._replace(has_replayed=True)
+
+    # Copies ----------------------------------------------------------------------------------------------------------
 
     def has_streamed(self) -> bool:
         """Return False for a copy that has received no WAL. The primary may fail before a monitor sees it stream."""
         marker = new_copy_marker(self._server)
-        return not marker.exists() or has_advanced(self._server.position(), self._server.read(marker))
+        return not self._server.exists(marker) or has_advanced(self._queries.position(), self._server.read(marker))
 
     def check_has_streamed(self, sole_copies: Set[str]) -> None:
         if self._cluster.node not in sole_copies and not self.has_streamed():
@@ -76,55 +147,60 @@ class Replica:
                 f"start the source of the copy, or if that is lost, run: {self._cluster.marking_command}",
             )
 
-    def record_streaming(self, state: State) -> None:
-        """Record that the server receives its timeline from the source that the agent has chosen, if it does."""
-        if not state.timeline or state.settings.uncontrolled(SOURCE):
-            return
+    def _record_streaming(self, state: State) -> None:
+        """Record that the server receives its timeline from the source that the agent has chosen."""
+        self._wal.close_archive()
         self._timelines.approve(state.timeline)
         self._timelines.disown_next(state.timeline)
-        with self._server.as_owner():
-            new_copy_marker(self._server).unlink(missing_ok=True)
+        self._server.remove(new_copy_marker(self._server))
 
-    def _await_replay(self) -> None:
-        wait_until(lambda: self._server.query(HAS_REPLAYED) == "t")
+    # Following -------------------------------------------------------------------------------------------------------
 
     def connect(self, node: str) -> None:
         connection = f"{self._server.connection(node)} application_name={self._cluster.node}"
         self._server.configure(primary_conninfo=connection)
 
-    def has_source(self) -> bool:
-        return bool(self._server.settings().get("primary_conninfo"))
+    def source(self) -> str:
+        """Return the node that the agent has made the server follow, or ""."""
+        match = re.match(r"host=(\S+)", self._server.settings().get(SOURCE, ""))
+        return match[1] if match else ""
 
     def disconnect(self) -> None:
+        self._wal.close_archive()
         self._server.configure(primary_conninfo="")
-
-    def is_caught_up(self) -> bool | None:
-        """Return None if the server receives no WAL at all."""
-        return {"t": True, "f": False}.get(self._server.query(IS_CAUGHT_UP))
 
     def can_follow(self, node: str, other: Position) -> bool:
         """Return True if the node's server has every complete record of this one. If in doubt, this disconnects."""
-        if other.contains(self._server.position()):
+        if other.contains(self._queries.position()):
             return True
         self.disconnect()
-        self._await_replay()
-        return self._server.position(node).contains(self._server.position().as_replayed())
+        self._queries.release_replay()
+        if not self._clock.wait_until(lambda: self._queries.state().awaits_wal, ANSWER_TIMEOUT_S):
+            return self._rewinder.find_fork(node, self._queries.position(node)) is None
+        return self._queries.position(node).contains(self._queries.position().as_replayed())
 
     def await_promotion(self, node: str) -> None:
         """Leave the former primary. If possible, connect to the next already, which can commit only with a replica."""
         self.disconnect()
-        if node == self._cluster.node:
+        if node == self._cluster.node or self._server.phase() == STARTING:
             return
-        successor = self._server.position(node)
-        if successor.contains(self._server.position()) and (successor.is_approved or self._timelines.counts(node)):
+        successor, own = self._queries.position(node), self._queries.position()
+        if own.replayed_lsn < own.lsn:  # A replica connects to its next source only at the end of its replay.
+            self._queries.release_replay()
+        if own.has_replayed and successor.contains(own) and (successor.is_approved or self._timelines.counts(node)):
             self.connect(node)
 
     def follow_promoted(self, node: str) -> None:
         """Follow the server that the cluster has tried to promote, unless one of the two is a stray."""
-        promoted, own = self._server.position(node), self._server.position()
+        promoted = self._queries.position(node)
         if not promoted.is_primary:
             return
-        if not (promoted.is_approved and own.is_approved):
+        try:
+            self.replayed_state()
+        except (Recovering, NoConnection):
+            self._follow_by_files(may_rewind=False)
+            return
+        if not (promoted.is_approved and self._queries.position().is_approved):
             counted = self._timelines.survey(self._cluster.others).answers
             if node not in counted or self._cluster.node not in counted:
                 return
@@ -134,41 +210,118 @@ class Replica:
         if self.can_follow(node, primary):
             self.connect(node)
             return
-        self._cluster.set_score(None)
+        own = self._queries.position()
+        fork_lsn = primary.end_of(own)
+        if fork_lsn is None or own.timeline == primary.timeline:
+            self.set_score(None)
+            raise foreign_data_error(node)
+        self._rewind(node, primary, fork_lsn, may_rewind=may_rewind)
+
+    def _follow_by_files(self, *, may_rewind: bool) -> None:
+        """Follow the primary with a server that cannot be asked for its position.
+
+        After a transaction with more than 64 subtransactions, a replica admits no login until it gets later WAL.
+        """
+        answers = self._timelines.survey(self._cluster.others, with_own=False).answers
+        if (node := primary_of(answers)) is None or node == self.source():
+            return
+        if not self._timelines.is_known(self._wal.newest_timeline(), answers[node]):
+            raise stray_error()
+        self.disconnect()
+        if fork := self._rewinder.find_fork(node, answers[node]):
+            self._rewind(node, answers[node], fork.lsn, may_rewind=may_rewind)
+        else:
+            self.connect(node)
+
+    def _rewind(self, node: str, primary: Position, fork_lsn: int, *, may_rewind: bool) -> None:
+        self.set_score(None)
         if not may_rewind:
-            raise Error(f"the replica has diverged from the primary on {node}, and needs a restart to be rewound")
-        self._rewind(node, primary)
+            raise NeedsRestart(
+                f"the replica has diverged from the primary on {node}, and needs a restart to be rewound"
+            )
+        self._rewinder.rewind(node, fork_lsn)
+        if self._timelines.history(self._wal.newest_timeline()) != primary.history:
+            raise Error(f"the replica still differs from the primary on {node} after a rewind", COPY)
+        self.connect(node)  # The data becomes consistent only with the primary's latest WAL.
+        self._launch()
 
-    def join(self, *, may_rewind: bool) -> str:
-        """Follow the primary if one answers, and set the score. Return why no WAL arrives, or "" if it does."""
+    # Scores ----------------------------------------------------------------------------------------------------------
+
+    def set_score(self, score: Score | None) -> None:
+        self._memory.record(SCORE, score is not None and score > 0)
+        self._cluster.set_score(score)
+
+    def could_be_chosen(self) -> bool:
+        """Return True unless the last score that this server got has ruled out its promotion."""
+        return self._memory.get(SCORE) is not False
+
+    def join(self, *, may_rewind: bool, obstacle: str = "") -> Rating:
+        """Follow the primary if one answers, and set the score. `obstacle` is why a failover to here would fail."""
         self._server.configure(synchronous_standby_names=self._cluster.synchronous_names)
-        if error := self._server.state().settings.uncontrolled(SOURCE):
-            self._cluster.set_score(Score.NEVER)
-            return str(error)
-        score, reason = self._find_source(may_rewind=may_rewind)
-        state = self._server.state()  # A rewind also copies the primary's postgresql.auto.conf.
-        self.record_streaming(state)
-        self._cluster.set_score(Score.NEVER if state.settings.obstacle_to_promotion() else score)
-        return reason
+        rating = self._rate(may_rewind=may_rewind)
+        if obstacle and not rating.lacks_primary and (rating.score or 0) > 0:
+            rating = Rating(Score.NO_FAILOVER, f"the replica could not replace a lost primary: {obstacle}")
+        self.set_score(rating.score)
+        return rating
 
-    def _find_source(self, *, may_rewind: bool) -> tuple[Score | None, str]:
-        """Follow the primary if one answers. Return the score that the data deserves, and why no WAL arrives."""
-        if self.is_caught_up() is None:
-            survey = self._timelines.survey(self._cluster.others)
-            if self._cluster.node in survey.strays:
-                return Score.NEVER, str(stray_error())
-            if (node := primary_of(survey.answers)) is None:
-                return self._apply_for_promotion(survey)
-            self._follow(node, survey.answers[node], may_rewind=may_rewind)
-            if not wait_until(lambda: self.is_caught_up() is not None, CONNECT_TIMEOUT_S):
-                score = Score.BEHIND if self.has_streamed() else None
-                return score, f"it cannot follow {node}: see {self._server.log}; {COPY}"
-        return Score.CAUGHT_UP if self.is_caught_up() else Score.BEHIND, ""
-
-    def _apply_for_promotion(self, survey: Survey) -> tuple[Score | None, str]:
-        """Return the score while there is no primary, and the explanation for the operator."""
+    def _rate(self, *, may_rewind: bool) -> Rating:
         try:
-            score = self._score_as_candidate(survey.answers)
+            state = self.replayed_state()
+        except (Recovering, NoConnection) as error:
+            self.set_score(Score.NEVER)
+            self._follow_by_files(may_rewind=may_rewind)
+            return Rating(Score.NEVER, f"the replica cannot be promoted: {error}")
+        if obstacle := state.settings.uncontrolled(SOURCE):
+            return Rating(Score.NEVER, f"the replica cannot be promoted: {obstacle}")
+        rating = self._find_source(state, may_rewind=may_rewind)  # It may confirm commits even if it is never promoted.
+        if obstacle := state.settings.obstacle_to_promotion():
+            return Rating(Score.NEVER, f"the replica cannot be promoted: {obstacle}")
+        return rating
+
+    def _find_source(self, state: State, *, may_rewind: bool) -> Rating:
+        """Follow the primary if one answers, and return the rating that the data and the other servers allow."""
+        cluster, source = self._cluster, self.source() if state.is_streaming else ""
+        if source:
+            self._record_streaming(state)
+        survey = self._timelines.survey(cluster.others, source=source)
+        if cluster.node in survey.strays:
+            return Rating(Score.NEVER, str(stray_error()))
+        # The source of a replica that awaited a promotion may never have become the primary.
+        is_following = source and (source not in survey.answers or survey.answers[source].is_primary)
+        primary = source if is_following else primary_of(survey.answers)
+        self._server.configure(**{UNREACHED: " ".join(sorted(survey.errors.keys() - {primary}))})
+        if not primary:
+            return self._apply_for_promotion(survey)
+        if primary != source:
+            self._follow(primary, survey.answers[primary], may_rewind=may_rewind)
+            if (streaming := self._await_stream()) is None:
+                return self._rate_without_stream(primary)
+            state = streaming
+            self._record_streaming(state)
+            survey.answers[cluster.node] = self._queries.position()
+        unreceived_bytes = state.unreceived_bytes or 0
+        return rate_follower(cluster.node, primary, survey, cluster.nodes, cluster.sole_copies(), unreceived_bytes)
+
+    def _await_stream(self) -> State | None:
+        if self._server.phase() == STARTING:  # after a rewind
+            return None
+        self._clock.wait_until(lambda: self._queries.state().is_streaming, CONNECT_TIMEOUT_S)
+        state = self._queries.state()
+        return state if state.is_streaming else None
+
+    def _rate_without_stream(self, primary: str) -> Rating:
+        self._wal.open_archive(SEGMENTS, RESTORE_LIMIT_S)  # The primary may have removed the WAL that the server lacks.
+        reason = f"the replica receives no WAL: it cannot follow {primary}: see {self._server.log}; {COPY}"
+        can_be_promoted = self._server.phase() != STARTING and self.has_streamed()
+        return Rating(Score.BEHIND if can_be_promoted else None, reason)
+
+    def _apply_for_promotion(self, survey: Survey) -> Rating:
+        cluster = self._cluster
+        try:
+            sole_copies = cluster.sole_copies()
+            has_source = bool(self.source())
+            score = score_as_candidate(cluster.node, survey.answers, cluster.nodes, sole_copies, has_source=has_source)
+            self.check_has_streamed(sole_copies)
             details = [f"{name}: {text}" for name, text in survey.errors.items()]
         except Error as error:
             score, details = None, [str(error)]
@@ -176,83 +329,8 @@ class Replica:
                 details = [
                     *(f"the server on {name} {STRAY}, and does not count" for name in sorted(survey.strays)),
                     error.text,
-                    f"to go on with only this server's writes, run: {self._cluster.marking_command}",
+                    f"to go on with only this server's writes, run: {cluster.marking_command}",
                 ]
-        return score, "; ".join(["no primary answers", *details])
-
-    def _score_as_candidate(self, answers: dict[str, Position]) -> Score | None:
-        """Return a score if a promotion would succeed, or None if the server has diverged. Otherwise raise Error."""
-        cluster = self._cluster
-        sole_copies = cluster.sole_copies()
-        best = most_advanced(cluster.node, answers, cluster.nodes, sole_copies)
-        self.check_has_streamed(sole_copies)
-        # A node that has started alone may have an old CIB, without its peer's mark.
-        if not (len(answers) > 1 or cluster.node in sole_copies or self.has_source()):
-            raise Error("the other server has not answered since this one has started, and may have later writes")
-        if best == cluster.node:
-            return Score.MOST_ADVANCED
-        return Score.BEHIND if answers[best].contains(answers[cluster.node].as_replayed()) else None
-
-    def _rewind(self, node: str, primary: Position) -> None:
-        """Undo what the primary lacks, and follow it. The WAL of that is kept in a folder beside the data."""
-        server = self._server
-        own = server.position()
-        fork = primary.end_of(own)
-        if fork is None or own.timeline == primary.timeline:
-            raise Error(f"the data is not from the history of the primary on {node}", COPY)
-        segment_bytes = int(server.query("SELECT setting FROM pg_settings WHERE name = 'wal_segment_size'"))
-        # pg_rewind reads both control files, which only a checkpoint brings up to date.
-        server.query("CHECKPOINT", node)
-        has_checkpoint = int(server.query(f"CHECKPOINT; {CHECKPOINT_TIMELINE}")) == own.timeline
-        server.stop()
-        rewind = ("pg_rewind", "--target-pgdata", str(server.data), "--source-server", server.connection(node))
-        try:
-            if has_checkpoint:
-                server.run(*rewind, "--dry-run")
-            kept = self._keep_wal(fork // segment_bytes, segment_bytes)
-            print(f"rewinding to follow {node}; the WAL that {node} lacks is kept in {kept}", file=sys.stderr)
-            server.write(rewind_marker(server), "")
-            if not has_checkpoint:
-                self._write_checkpoint()
-            server.run(*rewind)
-        except Error as error:
-            raise Error(error.text, COPY) from error
-        server.write(server.data / "standby.signal", "")
-        self.connect(node)  # The data becomes consistent only with the primary's latest WAL.
-        server.start()
-        rewind_marker(server).unlink()
-        if server.position().history != primary.history:
-            raise Error(f"the replica still differs from the primary on {node} after a rewind", COPY)
-
-    def _write_checkpoint(self) -> None:
-        """Give the stopped server a checkpoint on its current timeline, without admitting any client.
-
-        pg_rewind 15 takes the timeline from the latest checkpoint. The first one after a promotion takes minutes, and
-        a replica cannot write its own. No other server has the added WAL, so a rewind must follow.
-        """
-        server = self._server
-        with server.as_owner():
-            (server.data / "standby.signal").unlink()
-        server.run("postgres", "--single", "-D", server.config, "template1")
-
-    def _keep_wal(self, first_segment: int, segment_bytes: int) -> Path:
-        """Copy the WAL from this segment on. Empty segments that only await their use are left out."""
-        server = self._server
-        kept = server.beside_data(f"diverged-{timestamp()}")
-        with server.as_owner():
-            kept.mkdir(mode=0o700)
-            for file in (server.data / "pg_wal").iterdir():
-                if file.suffix == ".history" or _is_written_since(file, first_segment, segment_bytes):
-                    whole_file.replace(kept / file.name, file.read_bytes())
-            whole_file.sync_folder(kept.parent)
-        return kept
-
-
-def _is_written_since(file: Path, first_segment: int, segment_bytes: int) -> bool:
-    """Return True for a WAL segment from `first_segment` on. A recycled one still has the address of its former use."""
-    if not re.fullmatch(r"[0-9A-F]{24}", file.name):
-        return False
-    start = (int(file.name[8:16], 16) << 32) + int(file.name[16:], 16) * segment_bytes
-    with file.open("rb") as segment:
-        page_address = int.from_bytes(os.pread(segment.fileno(), 8, 8), sys.byteorder)
-    return page_address == start >= first_segment * segment_bytes
+        return Rating(
+            score, "; ".join(["the replica receives no WAL: no primary answers", *details]), lacks_primary=True
+        )

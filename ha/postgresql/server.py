@@ -1,26 +1,27 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The files and programs of one of Debian's PostgreSQL clusters, and queries to its servers on all nodes."""
+"""The files, programs and processes of one of Debian's PostgreSQL clusters."""
 
 from __future__ import annotations
 
 import contextlib
 import fcntl
-import json
 import os
 import pwd
 import re
+import shlex
 import signal
 import subprocess
 import sys
-import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping, Set
 from pathlib import Path
-from typing import NamedTuple
 
 from ha.lib import proc, whole_file
 from ha.lib.errors import Error
-from ha.postgresql.positions import Position, parse_history, parse_lsn
-from ha.postgresql.settings import SAFE_VALUES, Setting, Settings, forced_options
+from ha.postgresql.clock import FOREVER_S, Clock
+from ha.postgresql.control import LIMITS, Control, parse_control
+from ha.postgresql.health import Host
+from ha.postgresql.settings import SAFE_VALUES, forced_settings
+from ha.postgresql.stopping import shut_down
 
 OWNER = "postgres"
 ROLE = "ha_replication"
@@ -29,53 +30,12 @@ CONFIGURATIONS = Path("/etc/postgresql")
 FIRST_VERSION = 15
 ANSWER_TIMEOUT_S = 10
 """A frozen server must not hold up a failover for the whole timeout of an operation."""
-FOREVER_S = 86400
-"""For programs whose default timeout is too short. The cluster enforces the operation's own."""
 ENVIRONMENT = {"PATH": "/usr/bin:/bin", "PGOPTIONS": "-c statement_timeout=0"}
-APPROVED_TIMELINE = "heartbeat.approved_timeline"
-POSITION = rf"""IDENTIFY_SYSTEM \gset
-SELECT :'systemid', :timeline, :'xlogpos', coalesce(pg_last_wal_replay_lsn(), '0/0'), pg_is_in_recovery(),
-    current_setting('{APPROVED_TIMELINE}', true);
-SELECT :timeline > 1 AS has_history \gset
-\if :has_history
-TIMELINE_HISTORY :timeline \gset
-\echo :content
-\endif
-"""
-RECEIVER = "pg_stat_wal_receiver WHERE status = 'streaming' AND latest_end_lsn IS NOT NULL"
-"""Has no row unless WAL arrives. A receiver that asks for removed WAL is briefly 'streaming' too, but gets nothing."""
-WRITTEN_TIMELINE = "left(pg_walfile_name(pg_current_wal_lsn()), 8)"
-STATE = f"""SELECT json_build_array(
-    NOT pg_is_in_recovery(),
-    CASE WHEN pg_is_in_recovery() THEN (SELECT to_hex(received_tli) FROM {RECEIVER})
-        ELSE {WRITTEN_TIMELINE} END,
-    ARRAY(SELECT json_build_array(name, setting, coalesce(sourcefile, source)) FROM pg_settings
-        WHERE name IN ('primary_conninfo', 'synchronous_standby_names', 'synchronous_commit', 'fsync')
-        AND source NOT IN ('global', 'database', 'user', 'database user')),
-    ARRAY(SELECT json_build_array('synchronous_commit', split_part(entry, '=', 2),
-            'ROLE ' || coalesce(quote_ident(rolname), 'ALL') || coalesce(' IN DATABASE ' || quote_ident(datname), ''))
-        FROM pg_db_role_setting CROSS JOIN unnest(setconfig) AS entry
-        LEFT JOIN pg_roles ON pg_roles.oid = setrole LEFT JOIN pg_database ON pg_database.oid = setdatabase
-        WHERE entry LIKE 'synchronous_commit=%' ORDER BY rolname, datname))"""
-"""A value for the role or the database of the agent's own session is not the server's, so only the last list has it."""
+STARTING = "starting"
+FULL_BYTES = 16 * 1024 * 1024
+"""A disk with less free space has no room for another WAL file."""
 
-
-class State(NamedTuple):
-    is_primary: bool
-    timeline: int
-    """The timeline that the server writes or receives, or 0 if it does neither."""
-    settings: Settings
-
-
-def wait_until(condition: Callable[[], object], timeout_s: float = FOREVER_S) -> bool:
-    """Poll with growing pauses. Return False after the timeout."""
-    deadline, pause_s = time.monotonic() + timeout_s, 0.02
-    while not condition():
-        if time.monotonic() > deadline:
-            return False
-        time.sleep(pause_s)
-        pause_s = min(2 * pause_s, 0.5)
-    return True
+wait_until = Clock().wait_until
 
 
 def node_names(words: Iterable[str]) -> list[str]:
@@ -102,6 +62,14 @@ class NotInstalled(Error):
     """This node lacks the PostgreSQL cluster, or it was never prepared."""
 
 
+class NoConnection(Error):
+    """psql could not log in, or has lost its connection."""
+
+
+class NoAnswer(Error):
+    """A program has not ended in time."""
+
+
 class Server:
     def __init__(self, name: str) -> None:
         """`name` is the version and the name that pg_lsclusters shows, as in 15/main."""
@@ -121,6 +89,12 @@ class Server:
         self.data = Path(settings.get("data_directory", self.config)).resolve()
         self.port = settings.get("port", "5432")
         self.pid_file = self.data / "postmaster.pid"
+        self.standby_signal = self.data / "standby.signal"
+        self.unarchived = self.beside_data("unarchived")
+        """The folder for WAL files that the server has not archived as a primary."""
+        self.restore_script = Path(SOCKETS, f"{name.replace('/', '-')}.restore")
+        """While this file exists, the server runs it in place of its restore_command."""
+        self.clock = Clock()
         self._owner = pwd.getpwnam(OWNER)
 
     # Files -----------------------------------------------------------------------------------------------------------
@@ -144,6 +118,14 @@ class Server:
         """Return the file's text, or "" if there is no such file."""
         with self.as_owner():
             return path.read_text(errors="replace") if whole_file.exists(path) else ""
+
+    def exists(self, path: Path) -> bool:
+        with self.as_owner():
+            return whole_file.exists(path)
+
+    def remove(self, path: Path) -> None:
+        with self.as_owner():
+            path.unlink(missing_ok=True)
 
     def beside_data(self, suffix: str) -> Path:
         return self.data.with_name(f"{self.data.name}.{suffix}")
@@ -172,21 +154,134 @@ class Server:
             self.reload()
 
     def reload(self) -> None:
-        if pid := self.pid():
-            os.kill(pid, signal.SIGHUP)
+        self.send(self.pid(), signal.SIGHUP)
 
-    # Programs --------------------------------------------------------------------------------------------------------
+    def has_unarchived(self) -> bool:
+        with self.as_owner():
+            return any(self.unarchived.glob("*"))
+
+    def examine_host(self) -> Host:
+        """Return what would keep the server from writing, or from starting again as it is."""
+        mistake = ""
+        try:
+            self.configured("port")
+        except Error as error:
+            mistake = error.text
+        unarchived = str(self.unarchived) if self.has_unarchived() else ""
+        return Host(self._unwritable_disk(), mistake, self._installed_version(), unarchived)
+
+    def _unwritable_disk(self) -> str:
+        with self.as_owner():
+            for folder in (self.data, self.data / "pg_wal", *self.data.glob("pg_tblspc/*")):
+                disk = os.statvfs(folder)
+                if disk.f_flag & os.ST_RDONLY:
+                    return f"the file system of {folder} is read-only"
+                if disk.f_bavail * disk.f_frsize < FULL_BYTES or (disk.f_files and not disk.f_favail):
+                    return f"the disk of {folder} is full"
+        return ""
+
+    def _installed_version(self) -> str:
+        """Return the version of the installed program if that has replaced the running one, and otherwise ""."""
+        if not (pid := self.pid()) or not os.readlink(proc.Process(pid).path("exe")).endswith(" (deleted)"):
+            return ""
+        return self.run("postgres", "--version").partition(") ")[2].strip()
+
+    # Processes -------------------------------------------------------------------------------------------------------
 
     def pid(self) -> int | None:
         """Return the pid of the running server. After a crash, another process may have the pid of its pid file."""
         pid = self.read(self.pid_file).partition("\n")[0]
-        if not pid.isdecimal():
-            return None
-        process = proc.Process(int(pid))
+        return int(pid) if pid.isdecimal() and self._is_own(proc.Process(int(pid))) else None
+
+    def _is_own(self, process: proc.Process) -> bool:
+        """A server in a container may have the same path for other data."""
+        folder = process.path("cwd")
         with contextlib.suppress(*proc.GONE):
-            if os.readlink(process.path("cwd")) == str(self.data):
-                return int(pid) if process.name() == "postgres" else None
-        return None
+            return process.name() == "postgres" and os.readlink(folder) == str(self.data) and self.data.samefile(folder)
+        return False
+
+    def processes(self, sessions: Set[int] = frozenset()) -> set[int]:
+        """Return the server's processes, which may outlive the postmaster, and all others in these sessions."""
+        found = set()
+        for pid in proc.pids():
+            process = proc.Process(pid)
+            with contextlib.suppress(*proc.GONE):
+                stat = process.stat()
+                if not stat.has_exited and (
+                    stat.session in sessions or (stat.name == "postgres" and self._is_own(process))
+                ):
+                    found.add(pid)
+        return found
+
+    def send(self, pid: int | None, number: signal.Signals) -> None:
+        """Send a signal, unless the process has ended."""
+        if pid:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, number)
+
+    def phase(self) -> str:
+        """Return what the postmaster has recorded in its pid file: starting, ready or stopping."""
+        lines = self.read(self.pid_file).splitlines()
+        return lines[7].strip() if len(lines) > 7 else STARTING
+
+    def admits_logins(self) -> bool:
+        return self.phase() == "ready" and self.is_alive()
+
+    def is_alive(self) -> bool:
+        """Return True if the server is starting, or answers an attempt to connect. A refusal is an answer."""
+        if self.pid() and self.phase() == STARTING:
+            return True
+        for host in (SOCKETS, "localhost"):
+            attempt = self._spawn("pg_isready", "-h", host, "-p", self.port, "-t", str(ANSWER_TIMEOUT_S))
+            attempt.communicate()
+            if attempt.returncode == 0:
+                return True
+        return False
+
+    def is_primary_by_files(self) -> bool:
+        """Return the role of a running server that cannot be asked. In doubt, it is a primary."""
+        if not self.exists(self.standby_signal):
+            return True
+        return self.phase() != STARTING and not self.control().is_replica
+
+    def start(self) -> None:
+        """Start the server, and wait until it accepts connections."""
+        self.launch(self.control().limits, FOREVER_S)
+        if not self.pid():
+            raise Error("the server does not start", f"see {self.log}")
+
+    def launch(self, limits: Mapping[str, int], timeout_s: int) -> None:
+        """Start the server with at least these limits. Return when it is ready or has ended, or after the timeout."""
+        self.remove(self.pid_file)
+        options = " ".join(f"-c {name}={shlex.quote(value)}" for name, value in self._command_line(limits).items())
+        try:
+            self.run("pg_ctl", "start", "-D", self.config, "-o", options, "-l", self.log, "-t", str(timeout_s))
+        except Error as error:
+            print(error, file=sys.stderr)
+            self.clock.wait_until(lambda: self.pid() or not has_process(self.name), ANSWER_TIMEOUT_S)
+
+    def _command_line(self, limits: Mapping[str, int]) -> dict[str, str]:
+        asked = {name: self._spawn("postgres", "-C", name, "-D", self.config) for name in (*SAFE_VALUES, *LIMITS)}
+        configured = {name: output_of(process, FOREVER_S).strip() for name, process in asked.items()}
+        for name, safe in SAFE_VALUES.items():
+            if (value := configured[name]) not in safe:
+                print(f"starting with {name} = on, because the configured {value} can lose writes", file=sys.stderr)
+        settings = forced_settings(configured["synchronous_commit"])
+        for name, limit in limits.items():
+            if limit > int(configured[name]):
+                print(f"starting with {name} = {limit}, because a replica needs the primary's value", file=sys.stderr)
+                settings[name] = str(limit)
+        # A server asks the archive before it reads its own WAL, so a slow archive would hold up starts and promotions.
+        settings["restore_command"] = f"test -e {self.restore_script} && sh {self.restore_script} %f %p %r || exit 1"
+        if self.has_unarchived():
+            settings["wal_recycle"] = "off"  # The kept files are links, and their reuse would overwrite them.
+        return settings
+
+    def stop(self, limit_s: float = FOREVER_S, is_received: Callable[[int], bool] = lambda _: True) -> None:
+        """End all processes of the server, cleanly if that is possible within the limit."""
+        shut_down(self, limit_s, is_received)
+
+    # Programs --------------------------------------------------------------------------------------------------------
 
     def _spawn(self, program: str, *arguments: str | Path, script: str = "") -> subprocess.Popen[str]:
         reader, writer = os.pipe()
@@ -202,32 +297,14 @@ class Server:
 
     def run(self, program: str, *arguments: str | Path) -> str:
         """Run one of PostgreSQL's programs as the owner, and return its output."""
-        return _output(self._spawn(program, *arguments), program, FOREVER_S)
+        return output_of(self._spawn(program, *arguments), FOREVER_S)
 
     def configured(self, name: str) -> str:
         """Return the value that PostgreSQL finds in its files. Raise Error if they have a mistake."""
         return self.run("postgres", "-C", name, "-D", self.config).strip()
 
-    def start(self) -> None:
-        """Start the server, and wait until it accepts connections."""
-        with self.as_owner():
-            self.pid_file.unlink(missing_ok=True)
-        configured = {name: self.configured(name) for name in SAFE_VALUES}
-        for name, value in configured.items():
-            if value not in SAFE_VALUES[name]:
-                print(f"starting with {name} = on, because the configured {value} can lose writes", file=sys.stderr)
-        options = forced_options(configured["synchronous_commit"])
-        try:
-            self.run("pg_ctl", "start", "-D", self.config, "-o", options, "-l", self.log, "-t", str(FOREVER_S))
-        except Error as error:
-            raise Error("the server does not start", f"see {self.log}") from error
-
-    def stop(self) -> None:
-        """Shut the server down cleanly, if it runs."""
-        if self.pid():
-            self.run("pg_ctl", "stop", "-D", self.data, "-m", "fast", "-t", str(FOREVER_S))
-
-    # Queries ---------------------------------------------------------------------------------------------------------
+    def control(self) -> Control:
+        return parse_control(self.run("pg_controldata", self.data))
 
     def connection(self, node: str | None = None) -> str:
         """Return the connection string for a node's server, or for the local one."""
@@ -238,54 +315,28 @@ class Server:
             "connect_timeout=2 keepalives_idle=5 keepalives_interval=1 tcp_user_timeout=10000"
         )
 
-    def _psql(self, connection: str, script: str) -> subprocess.Popen[str]:
+    def psql(self, script: str, node: str | None, *, as_replica: bool = False) -> subprocess.Popen[str]:
+        """Start a script on a node's server, or on the local one. `as_replica` allows the commands of replication."""
+        connection = self.connection(node) + (" replication=database" if as_replica else "")
         return self._spawn("psql", "-XqAtw", "-v", "ON_ERROR_STOP=1", connection, script=script)
 
     def query(self, script: str, node: str | None = None, timeout_s: float = FOREVER_S) -> str:
-        return _output(self._psql(self.connection(node), script), "psql", timeout_s).strip()
-
-    def is_primary(self) -> bool:
-        return self.query("SELECT pg_is_in_recovery()", timeout_s=ANSWER_TIMEOUT_S) == "f"
-
-    def state(self, timeout_s: float = FOREVER_S) -> State:
-        is_primary, timeline, *lists = json.loads(self.query(STATE, timeout_s=timeout_s))
-        in_effect, of_roles = (tuple(Setting(*row) for row in rows) for rows in lists)
-        settings = Settings(self.role_file, {each.name: each for each in in_effect}, of_roles)
-        return State(is_primary, int(timeline or "0", 16), settings)
-
-    def _ask(self, node: str | None) -> subprocess.Popen[str]:
-        return self._psql(f"{self.connection(node)} replication=database", POSITION)
-
-    def position(self, node: str | None = None) -> Position:
-        return _position(_output(self._ask(node), "psql", ANSWER_TIMEOUT_S))
-
-    def positions(self, nodes: Iterable[str]) -> tuple[dict[str, Position], dict[str, str]]:
-        """Ask the nodes' servers at the same time. Return the answers, and for each other node the error."""
-        answers, errors = {}, {}
-        for node, process in [(node, self._ask(node)) for node in nodes]:
-            try:
-                answers[node] = _position(_output(process, "psql", ANSWER_TIMEOUT_S))
-            except Error as error:
-                errors[node] = error.text
-        return answers, errors
+        return output_of(self.psql(script, node), timeout_s).strip()
 
 
-def _output(process: subprocess.Popen[str], program: str, timeout_s: float) -> str:
+def output_of(process: subprocess.Popen[str], timeout_s: float) -> str:
+    """Wait for one of PostgreSQL's programs, and return its output."""
+    assert isinstance(process.args, list)
+    program = Path(process.args[0]).name
     try:
         output, errors = process.communicate(timeout=timeout_s)
     except subprocess.TimeoutExpired:
         process.kill()
         process.communicate()
-        raise Error(f"{program} has no answer after {timeout_s} s") from None
-    if process.returncode:
-        lines = errors.splitlines() or [f"{program} failed with exit code {process.returncode}"]
-        raise Error(next((line for line in lines if "error:" in line.lower()), lines[0]))
-    return output
-
-
-def _position(answer: str) -> Position:
-    first, _, history = answer.partition("\n")
-    system, timeline, lsn, replayed, in_recovery, approved = first.split("|")
-    return Position(
-        system, parse_history(history), int(timeline), parse_lsn(lsn), parse_lsn(replayed), in_recovery == "f", approved
-    )
+        raise NoAnswer(f"{program} has no answer after {timeout_s:g} s") from None
+    if not process.returncode:
+        return output
+    lines = errors.splitlines() or [f"{program} failed with exit code {process.returncode}"]
+    line = next((line for line in lines if "error:" in line.lower()), lines[0])
+    text = re.sub(r"^psql: error: |^\d{4}-.*?(LOG|FATAL):  ", "", line)  # A time would make each message a new one.
+    raise NoConnection(text) if (program, process.returncode) == ("psql", 2) else Error(text)

@@ -17,6 +17,7 @@ from ha.lib.errors import Error
 SOURCE, CONFIRMERS = "primary_conninfo", "synchronous_standby_names"
 TRUE = ("on", "true", "yes", "1")
 SAFE_VALUES = {"synchronous_commit": (*TRUE, "remote_apply"), "fsync": TRUE}
+RECOVERY_TARGETS = tuple(f"recovery_target{kind}" for kind in ("", "_lsn", "_name", "_time", "_xid"))
 INCLUDE = "end postgresql.conf with the line include_dir = 'conf.d'"
 RESTART = "restart the resource"
 """A reload would not restore listen_addresses and the other settings of that folder."""
@@ -33,10 +34,18 @@ class Setting(NamedTuple):
         return self.name in SAFE_VALUES and self.value.lower() not in SAFE_VALUES[self.name]
 
 
-def forced_options(synchronous_commit: str) -> str:
-    """Return the options for the server's command line. A configured value that is stricter than `on` stays."""
-    level = "remote_apply" if synchronous_commit == "remote_apply" else "on"
-    return f"-c synchronous_commit={level} -c fsync=on"
+def forced_settings(synchronous_commit: str) -> dict[str, str]:
+    """Return settings for the server's command line. A configured value that is stricter than `on` stays.
+
+    A restore leaves its target in the files. That has no effect on a primary, but would end the replay of a replica.
+    """
+    return {
+        "synchronous_commit": "remote_apply" if synchronous_commit == "remote_apply" else "on",
+        "fsync": "on",
+        "hot_standby": "on",
+        "recovery_target_timeline": "latest",
+        **dict.fromkeys(RECOVERY_TARGETS, ""),
+    }
 
 
 def waits_for_replica(value: str, replicas: Iterable[str]) -> bool:
@@ -74,7 +83,14 @@ class Settings(NamedTuple):
         return None
 
     def obstacle_to_promotion(self) -> Error | None:
-        return self.uncontrolled(SOURCE, CONFIRMERS) or self.unsafe_value()
+        return self.uncontrolled(SOURCE, CONFIRMERS) or self.unsafe_value() or self._recovery_target()
+
+    def _recovery_target(self) -> Error | None:
+        """Find a target that would end the replay, which a server can have if this agent has not started it."""
+        for each in self.in_effect.values():
+            if each.name in RECOVERY_TARGETS and each.value:
+                return Error(f"{each.name} is set in {each.origin}", RESTART)
+        return None
 
     def danger_to_commits(self, replicas: Iterable[str], *, is_sole_copy: bool) -> Error | None:
         """Find why a primary acknowledges writes that a failover may lose, if the role file cannot correct that."""

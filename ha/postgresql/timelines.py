@@ -11,22 +11,16 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable
 from pathlib import Path
-from typing import NamedTuple
 
 from ha.lib.errors import Error
 from ha.postgresql.cluster import Cluster
-from ha.postgresql.positions import SIGNATURE, Position, is_approved, parse_history, strays, timeline_name
-from ha.postgresql.server import APPROVED_TIMELINE, Server
+from ha.postgresql.election import Survey
+from ha.postgresql.positions import SIGNATURE, Position, Switch, is_approved, parse_history, strays, timeline_name
+from ha.postgresql.queries import APPROVED_TIMELINE, Queries
+from ha.postgresql.server import Server
 
 STRAY = "was promoted or restored outside the cluster"
-
-
-class Survey(NamedTuple):
-    answers: dict[str, Position]
-    """The positions of the servers that count."""
-    errors: dict[str, str]
-    """Why each other server does not count."""
-    strays: set[str]
+RECOVERING = "has not replayed its own WAL yet"
 
 
 def stray_error() -> Error:
@@ -37,15 +31,19 @@ def stray_error() -> Error:
 
 
 class Timelines:
-    def __init__(self, server: Server, cluster: Cluster) -> None:
-        self._server, self._cluster = server, cluster
+    def __init__(self, server: Server, queries: Queries, cluster: Cluster) -> None:
+        self._server, self._queries, self._cluster = server, queries, cluster
 
-    def survey(self, nodes: Iterable[str], *, with_own: bool = True) -> Survey:
-        """Ask the servers of these other nodes and then the local one, and set the strays aside."""
+    def survey(self, nodes: Iterable[str], *, with_own: bool = True, source: str = "") -> Survey:
+        """Ask the servers of these other nodes and then the local one, and set those aside that do not count."""
         cluster = self._cluster
-        answers, errors = self._server.positions(nodes)
+        positions, errors = self._queries.positions(nodes, source)
         if with_own:
-            answers[cluster.node] = self._server.position()
+            positions[cluster.node] = self._queries.position()
+            if not positions[cluster.node].has_replayed:
+                raise Error(f"the server {RECOVERING}")
+        answers = {node: each for node, each in positions.items() if each.has_replayed}
+        errors |= dict.fromkeys(sorted(positions.keys() - answers.keys()), f"its server {RECOVERING}")
         if all(each.is_approved for each in answers.values()):  # This saves a query of the CIB during a failover.
             return Survey(answers, errors, set())
         found = strays(answers, cluster.nodes, cluster.sole_copies())
@@ -56,15 +54,21 @@ class Timelines:
         """Return True if the node's server answers, and is not a stray."""
         return node in self.survey(self._cluster.others).answers
 
+    def history(self, timeline: int) -> tuple[Switch, ...]:
+        return parse_history(self._server.read(self._history_file(timeline)))
+
     def is_approved(self, timeline: int) -> bool:
-        history = parse_history(self._server.read(self._history_file(timeline)))
-        return is_approved(timeline, history, self._server.settings().get(APPROVED_TIMELINE, ""))
+        return is_approved(timeline, self.history(timeline), self._server.settings().get(APPROVED_TIMELINE, ""))
+
+    def is_known(self, timeline: int, primary: Position) -> bool:
+        """Return True if a timeline of the local files is the cluster's, by its own records or the primary's."""
+        history = self.history(timeline)
+        return self.is_approved(timeline) or primary.history[: len(history)] == history
 
     def approve(self, timeline: int) -> None:
         """Record that the local server's timeline is the cluster's, unless its history shows that."""
         if not self.is_approved(timeline):
-            history = parse_history(self._server.read(self._history_file(timeline)))
-            self._server.configure(**{APPROVED_TIMELINE: timeline_name(timeline, history)})
+            self._server.configure(**{APPROVED_TIMELINE: timeline_name(timeline, self.history(timeline))})
 
     def sign_next(self, timeline: int) -> None:
         """Label the next promotion from this timeline as the agent's."""

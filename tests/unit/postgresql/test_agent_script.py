@@ -28,17 +28,20 @@ def test_without_its_server_the_resource_is_stopped_and_cannot_start(cluster, co
 
 
 @pytest.mark.parametrize(
-    ("event", "nodes", "has_work"),
+    ("event", "successor", "has_work"),
     [
-        ("post-promote", "a b c", True),
-        ("pre-stop", "a b", False),
-        ("post-stop", "a b c", False),
-        ("post-stop", "a b", True),
+        ("post-promote", "a", True),
+        ("pre-stop", "", False),
+        ("post-stop", "a", False),
+        ("post-stop", " ", True),
+        ("post-demote", "a", False),
+        ("post-demote", "", True),
     ],
 )
-def test_only_a_notification_with_work_starts_python(event, nodes, has_work):
+def test_only_a_notification_with_work_starts_python(event, successor, has_work):
     when, operation = event.split("-")
-    done = run("notify", "/bin/echo", node_list=nodes, CRM_meta_notify_type=when, CRM_meta_notify_operation=operation)
+    meta = {"notify_type": when, "notify_operation": operation, "notify_promote_uname": successor}
+    done = run("notify", "/bin/echo", **{f"CRM_meta_{name}": value for name, value in meta.items()})
     assert (done.returncode, bool(done.stdout)) == (0, has_work)
 
 

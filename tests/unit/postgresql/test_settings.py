@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from ha.postgresql.settings import CONFIRMERS, SOURCE, Setting, Settings, forced_options
+from ha.postgresql.settings import CONFIRMERS, SOURCE, Setting, Settings, forced_settings
 
 ROLE_FILE, AUTO = "/etc/main/conf.d/zz-heartbeat-role.conf", "/data/postgresql.auto.conf"
 REPLICAS = ["n2", "n3"]
@@ -67,4 +67,11 @@ def test_a_weak_value_of_a_role_or_a_database_is_only_a_warning():
 
 @pytest.mark.parametrize(("configured", "forced"), [("off", "on"), ("local", "on"), ("remote_apply", "remote_apply")])
 def test_the_command_line_raises_synchronous_commit_and_never_lowers_it(configured, forced):
-    assert forced_options(configured) == f"-c synchronous_commit={forced} -c fsync=on"
+    assert forced_settings(configured).items() >= {"synchronous_commit": forced, "fsync": "on"}.items()
+
+
+def test_a_target_that_a_restore_has_left_is_overridden_and_otherwise_prevents_the_promotion():
+    assert forced_settings("on")["recovery_target_time"] == ""
+    settings = having(Setting("recovery_target_time", "2020-01-01", AUTO))
+    assert "recovery_target_time is set in" in str(settings.obstacle_to_promotion()) and not danger(settings)
+    assert not having(Setting("recovery_target_time", "", "command line")).obstacle_to_promotion()

@@ -1,0 +1,116 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The monitor of a running server. It fails only on evidence against the server, and reports all else as a warning."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from ha.lib.errors import Error
+from ha.postgresql import health
+from ha.postgresql.clock import FOREVER_S
+from ha.postgresql.cluster import Cluster
+from ha.postgresql.election import Score
+from ha.postgresql.health import State
+from ha.postgresql.memory import Memory
+from ha.postgresql.primary import Primary, UnsafePrimary
+from ha.postgresql.queries import Queries
+from ha.postgresql.replica import NeedsRestart, Replica
+from ha.postgresql.server import NoConnection, Server
+from ha.postgresql.stopping import STOPPING
+from ha.postgresql.wal import Wal
+
+GRACE_S = 25
+"""How long a replica may be without a primary before its monitor reports that. A failover must not count."""
+WITHOUT_WAL = "without WAL"
+
+
+class Finding(NamedTuple):
+    is_primary: bool
+    warnings: list[str]
+
+
+class Monitor:
+    def __init__(
+        self,
+        server: Server,
+        queries: Queries,
+        wal: Wal,
+        cluster: Cluster,
+        memory: Memory,
+        replica: Replica,
+        primary: Primary,
+    ) -> None:
+        self._server, self._queries, self._wal, self._cluster = server, queries, wal, cluster
+        self._memory, self._replica, self._primary = memory, replica, primary
+
+    def examine(self, own_check: str, *, is_probe: bool) -> Finding:
+        """Return the server's role and problems. Raise Error if it has failed. `own_check` is the operator's SQL."""
+        if self._server.phase() == STOPPING:
+            raise Error("the server is shutting down, and admits no client")
+        try:
+            state = self._queries.state(FOREVER_S)  # The monitor's timeout decides when a slow server counts as dead.
+            if own_check:
+                self._queries.run_check(own_check)
+        except NoConnection as error:
+            if not self._server.is_alive():
+                raise
+            is_primary = self._server.is_primary_by_files()
+            return self._report(self._check_without_login(error, is_primary=is_primary), is_primary, None, is_probe)
+        checks = self._check_primary(state) if state.is_primary else self._check_replica(state)
+        return self._report(checks, state.is_primary, state, is_probe)
+
+    def _report(self, checks: Iterator[str], is_primary: bool, state: State | None, is_probe: bool) -> Finding:
+        if is_primary:
+            self._primary.check_timeline(state.timeline if state else None)
+            self._cluster.set_score(Score.PRIMARY)  # Without it, the cluster would demote a primary that a probe finds.
+        warnings: list[str] = []
+        try:
+            warnings.extend([] if is_probe else checks)
+        except (UnsafePrimary, NeedsRestart):
+            raise
+        except (Error, OSError) as error:
+            warnings.append(str(error))
+            if not is_primary:
+                self._replica.set_score(Score.NEVER)
+        return Finding(is_primary, warnings)
+
+    def _check_without_login(self, error: Error, *, is_primary: bool) -> Iterator[str]:
+        if is_primary:
+            yield f"the agent cannot log in, so it cannot check the primary: {error}"
+        elif reason := self._replica.join(may_rewind=False).reason:
+            yield reason
+
+    def _check_primary(self, state: State) -> Iterator[str]:
+        problem = self._primary.review(state.settings)
+        found, host, senders = self._queries.health(), self._server.examine_host(), self._queries.senders()
+        # The review may have changed whether commits wait.
+        is_unconfirmed = health.is_unconfirmed(state.settings, senders) and not self._primary.commits_alone()
+        was_unconfirmed = self._memory.record("unconfirmed", is_unconfirmed) > 0
+        yield from health.outages_of_primary(
+            found, host, is_unconfirmed=is_unconfirmed, was_unconfirmed=was_unconfirmed
+        )
+        if problem:
+            yield str(problem)
+        answers = self._queries.positions(sorted(self._cluster.nodes.intersection(each.name for each in senders)))
+        yield from health.warnings_of_primary(found, host, answers.positions, answers.errors)
+        yield from health.warnings_of_any_server(state, found, host)
+        self._wal.return_unarchived()
+
+    def _check_replica(self, state: State) -> Iterator[str]:
+        if state.is_paused and (limits := self._server.control().higher_limits(state.limits)):
+            self._replica.set_score(None)
+            raise NeedsRestart(f"the replay needs a restart with the primary's higher {' and '.join(limits)}")
+        without_wal_s = self._memory.record(WITHOUT_WAL, not state.is_streaming)
+        is_candidate = self._replica.could_be_chosen()
+        if not state.is_streaming and not without_wal_s and is_candidate:
+            return  # The primary may just have failed, and a search for it would delay the promotion.
+        host = self._server.examine_host()
+        rating = self._replica.join(may_rewind=False, obstacle=host.unwritable or host.mistake)
+        if rating.reason and not (rating.lacks_primary and without_wal_s < GRACE_S):
+            yield rating.reason
+        found, own = self._queries.health(), self._queries.position()
+        stalled_s = self._memory.record("replayed", own.replayed_lsn if own.replayed_lsn < own.lsn else None)
+        is_waiting = state.is_streaming and own.replayed_lsn < own.lsn
+        yield from health.warnings_of_replica(state, found, host, stalled_s if is_waiting else 0)
+        yield from health.warnings_of_any_server(state, found, host)

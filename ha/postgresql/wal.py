@@ -1,0 +1,138 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The WAL files of the local server: which it has, which must be kept, and which it may fetch from the archive."""
+
+from __future__ import annotations
+
+import errno
+import os
+import re
+import shlex
+import sys
+from pathlib import Path
+
+from ha.lib import whole_file
+from ha.lib.errors import Error
+from ha.postgresql.control import Control
+from ha.postgresql.server import Server
+
+ALL_FILES, SEGMENTS, HISTORIES = "*", "*[0-9A-F]", "*.history"
+"""Shell patterns for the names of WAL files."""
+RESTORE_SCRIPT = """# Heartbeat's agent lets the server call its restore_command while this file exists.
+case $1 in {pattern}) ;; *) exit 1 ;; esac
+command=$(printf %s {command} | sed "s|%%|\\x01|g; s|%f|$1|g; s|%p|$2|g; s|%r|$3|g; s|\\x01|%|g")
+timeout --kill-after=1 {limit_s} sh -c "$command" || exit 1
+"""
+
+
+def restore_script(command: str, pattern: str, limit_s: int) -> str:
+    """Return a script that runs a restore_command with a time limit, for the files that match the pattern."""
+    return RESTORE_SCRIPT.format(pattern=pattern, command=shlex.quote(command), limit_s=limit_s)
+
+
+class Wal:
+    def __init__(self, server: Server) -> None:
+        self._server = server
+        self._folder = server.data / "pg_wal"
+
+    def newest_timeline(self) -> int:
+        with self._server.as_owner():
+            return max((int(file.stem, 16) for file in self._folder.glob("[0-9A-F]" * 8 + ".history")), default=1)
+
+    def has_record(self, timeline: int, lsn: int, control: Control) -> bool:
+        """Return True if the files have a complete record of the timeline at this LSN, where one may begin."""
+        high, low = divmod(lsn, 1 << 32)
+        segment = self._folder / f"{timeline:08X}{high:08X}{low // control.segment_bytes:08X}"
+        with self._server.as_owner():
+            if not (segment.exists() and _is_written_since(segment, 0, control.segment_bytes)):
+                return False
+        try:
+            self._read_record(timeline, lsn)
+        except Error:
+            # pg_waldump has one exit code for all failures. A record that must exist shows that it works.
+            self._read_record(control.checkpoint_timeline, control.checkpoint_lsn)
+            return False
+        return True
+
+    def _read_record(self, timeline: int, lsn: int) -> None:
+        start = f"{lsn >> 32:X}/{lsn & 0xFFFFFFFF:X}"
+        self._server.run(
+            "pg_waldump", "-p", self._folder, "--timeline", str(timeline), "--start", start, "--limit", "1"
+        )
+
+    # The archive -----------------------------------------------------------------------------------------------------
+
+    def open_archive(self, pattern: str, limit_s: int) -> None:
+        """Let the server fetch these files with its restore_command. A failure is only logged, as the archive's is."""
+        try:
+            if command := self._server.configured("restore_command"):
+                self._server.write(self._server.restore_script, restore_script(command, pattern, limit_s))
+        except (Error, OSError) as error:
+            print(f"the server cannot use its restore_command: {error}", file=sys.stderr)
+
+    def close_archive(self) -> None:
+        with self._server.as_owner():
+            self._server.restore_script.unlink(missing_ok=True)
+
+    def keep_unarchived(self) -> None:
+        """Take over the files that a stopped primary has not archived. As a replica, it would delete them."""
+        kept = self._server.unarchived
+        with self._server.as_owner():
+            statuses = [each for each in self._folder.glob("archive_status/*.ready") if self._file_of(each).exists()]
+            if not statuses:
+                return
+            print(f"{len(statuses)} WAL files are not archived, and are kept in {kept}", file=sys.stderr)
+            kept.mkdir(mode=0o700, exist_ok=True)
+            for status in statuses:
+                _link_or_copy(self._file_of(status), kept / status.stem)
+            whole_file.sync_folder(kept)
+            whole_file.sync_folder(kept.parent)
+            for status in statuses:  # An archive_command may refuse a file that the operator has archived since.
+                status.rename(status.with_suffix(".done"))
+
+    def return_unarchived(self) -> None:
+        """Give the kept files to the archiver of the server, which is the primary again."""
+        with self._server.as_owner():
+            for file in self._server.unarchived.glob("[0-9A-F]" * 8 + "*"):
+                if not (self._folder / file.name).exists():
+                    _link_or_copy(file, self._folder / file.name)
+                status = self._folder / "archive_status" / file.name
+                Path(f"{status}.ready").touch(0o600)
+                Path(f"{status}.done").unlink(missing_ok=True)
+                whole_file.sync_folder(self._folder)
+                whole_file.sync_folder(status.parent)
+                file.unlink()
+
+    def _file_of(self, status: Path) -> Path:
+        return self._folder / status.stem
+
+    # Rewinds ---------------------------------------------------------------------------------------------------------
+
+    def keep_from(self, lsn: int, segment_bytes: int, kept: Path) -> None:
+        """Copy the WAL from this LSN on. Empty segments that only await their use are left out."""
+        with self._server.as_owner():
+            kept.mkdir(mode=0o700)
+            for file in self._folder.iterdir():
+                if file.suffix == ".history" or _is_written_since(file, lsn // segment_bytes, segment_bytes):
+                    whole_file.replace(kept / file.name, file.read_bytes())
+            whole_file.sync_folder(kept.parent)
+
+
+def _link_or_copy(file: Path, copy: Path) -> None:
+    """A link takes neither time nor room, but pg_wal may be on another file system."""
+    copy.unlink(missing_ok=True)
+    try:
+        copy.hardlink_to(file)
+    except OSError as error:
+        if error.errno != errno.EXDEV:
+            raise
+        whole_file.replace(copy, file.read_bytes())
+
+
+def _is_written_since(file: Path, first_segment: int, segment_bytes: int) -> bool:
+    """Return True for a WAL segment from `first_segment` on. A recycled one still has the address of its former use."""
+    if not re.fullmatch(r"[0-9A-F]{24}", file.name):
+        return False
+    start = (int(file.name[8:16], 16) << 32) + int(file.name[16:], 16) * segment_bytes
+    with file.open("rb") as segment:
+        page_address = int.from_bytes(os.pread(segment.fileno(), 8, 8), sys.byteorder)
+    return page_address == start >= first_segment * segment_bytes
