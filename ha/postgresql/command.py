@@ -5,12 +5,13 @@ from __future__ import annotations
 
 import argparse
 import os
+import signal
 import sys
 
 from ha.lib.errors import Error
 from ha.postgresql.copying import copy
 from ha.postgresql.server import CONFIGURATIONS, Server, node_names
-from ha.postgresql.setup import check_reads_settings, check_unused, receive, setup
+from ha.postgresql.setup import check, receive, setup, undo
 
 
 def only_cluster() -> str:
@@ -29,13 +30,19 @@ def parser() -> argparse.ArgumentParser:
     setting_up = commands.add_parser("setup", help="prepare this node's server, and copy its data to other nodes")
     setting_up.add_argument("nodes", nargs="+", metavar="NODE", help="a node that gets a replica, through ssh")
     commands.add_parser("copy", help="give this node's replica a new copy of the primary's data")
-    commands.add_parser("check")  # `setup` runs these two on the other nodes.
+    status = commands.add_parser("status", help="show each server's role and lag, and whether it could be promoted")
+    status.add_argument("--output-as", choices=("text", "json"), default="text", help="the default is text")
+    commands.add_parser("check")  # `setup` runs these three on the other nodes.
+    commands.add_parser("undo")
     commands.add_parser("receive").add_argument("source")
     return top
 
 
 def main(arguments: list[str]) -> int:
     given = parser().parse_args(arguments)
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        if signal.getsignal(number) == signal.SIG_DFL:  # nohup has the second ignored.
+            signal.signal(number, signal.default_int_handler)
     try:
         if os.geteuid() != 0:
             raise Error("this command needs root")
@@ -45,8 +52,13 @@ def main(arguments: list[str]) -> int:
         elif given.command == "copy":
             copy(server)
         elif given.command == "check":
-            check_unused(server)
-            check_reads_settings(server)
+            check(server, "" if sys.stdin.isatty() else sys.stdin.read())
+        elif given.command == "undo":
+            undo(server)
+        elif given.command == "status":
+            from ha.postgresql.status import show
+
+            show(server, given.output_as)
         else:
             receive(server, node_names([given.source])[0], sys.stdin.read())
     except (Error, OSError) as error:

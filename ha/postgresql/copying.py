@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import shutil
 import sys
 from pathlib import Path
 from typing import NamedTuple
@@ -11,6 +10,7 @@ from xml.etree import ElementTree
 
 from ha.lib import whole_file
 from ha.lib.errors import Error
+from ha.postgresql import wal_folder
 from ha.postgresql.cluster import Cluster, run_tool
 from ha.postgresql.positions import primary_of
 from ha.postgresql.queries import Queries
@@ -87,26 +87,63 @@ def _check_replaceable(server: Server) -> None:
 
 def replace_data(server: Server, source: str) -> bool:
     """Copy the primary's data, and keep the former data beside it. Return True if the server had to be stopped."""
+    with server.locked("copy-lock"):
+        wal = wal_folder.linked(server.data)
+        fetch_data(server, source, wal)
+        return swap_data(server, old_folder(server), wal)
+
+
+def markers(server: Server) -> list[Path]:
+    """Return the files beside the data in which the agent keeps its state."""
+    return [new_copy_marker(server), rewind_marker(server)]
+
+
+def old_folder(server: Server, kind: str = "old") -> Path:
+    return server.beside_data(f"{kind}-{timestamp()}")
+
+
+def fetch_data(server: Server, source: str, wal: Path | None) -> None:
+    """Copy the source's data to a folder beside the server's. `wal` is the folder for its WAL, if that is elsewhere."""
     if server.data.is_mount():
         raise Error(f"{server.data} is a mount point, so it cannot be renamed", "use a folder below it")
-    node, new, old = own_name(), server.beside_data("copy"), server.beside_data(f"old-{timestamp()}")
-    print(f"{node}: copying the data from {source}", flush=True)
-    with server.locked("copy-lock"):
+    print(f"{own_name()}: copying the data from {source}", flush=True)
+    new, options = server.beside_data("copy"), ["--checkpoint=fast"]
+    with server.as_owner():
+        wal_folder.remove(new)
+        if wal is not None:
+            wal.mkdir(mode=0o700, parents=True, exist_ok=True)
+            wal_folder.remove(wal / wal_folder.INCOMING)
+            options.append(f"--waldir={wal / wal_folder.INCOMING}")
+    server.run("pg_basebackup", "-w", "-d", server.connection(source), "-D", new, *options)
+    server.write(new / "standby.signal", "")
+
+
+def swap_data(server: Server, old: Path, wal: Path | None) -> bool:
+    """Put the fetched copy in place of the data, which moves to `old`. Return True if the server had to be stopped."""
+    new = server.beside_data("copy")
+    with server.locked():
+        _check_replaceable(server)
+        was_running = bool(server.pid())
+        server.stop()
+        server.write(new_copy_marker(server), "")
+        former_wal = wal_folder.linked(server.data)
         with server.as_owner():
-            if new.exists():
-                shutil.rmtree(new)
-        server.run("pg_basebackup", "-w", "-d", server.connection(source), "-D", new, "--checkpoint=fast")
-        server.write(new / "standby.signal", "")
-        with server.locked():
-            _check_replaceable(server)
-            was_running = bool(server.pid())
-            server.stop()
-            server.write(new_copy_marker(server), "")
+            # The data moves first, so that no server can start with a part of its WAL.
+            if server.data.exists():
+                server.data.rename(old)
+            if former_wal is not None:
+                wal_folder.set_aside(former_wal, old)
+            if wal is not None:
+                wal_folder.move_in(wal, new)
+            new.rename(server.data)
+            rewind_marker(server).unlink(missing_ok=True)
+            whole_file.sync_folder(server.data.parent)
+    if old.exists():
+        print(f"{own_name()}: the former data is kept in {old}", flush=True)
+    if former_wal is not None:  # This can take long, and the agent must not wait for it.
+        try:
             with server.as_owner():
-                if server.data.exists():
-                    server.data.rename(old)
-                    print(f"{node}: the former data is kept in {old}")
-                new.rename(server.data)
-                rewind_marker(server).unlink(missing_ok=True)
-                whole_file.sync_folder(server.data.parent)
+                wal_folder.move_out(old)
+        except OSError as error:
+            print(f"{own_name()}: warning: its WAL stays in {wal_folder.linked(old)}: {error}", file=sys.stderr)
     return was_running

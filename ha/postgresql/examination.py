@@ -1,0 +1,289 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What the set-up cannot carry over from an existing database, as pure functions.
+
+The source is the server whose data is copied. A refusal is for a set-up that cannot result in a working cluster.
+Everything else is a warning.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from pathlib import PurePath
+from typing import NamedTuple
+
+from msgspec import Struct
+
+AGENT_SETTINGS = ("primary_conninfo", "synchronous_standby_names")
+"""The agent cannot control the replication while postgresql.auto.conf has one of these."""
+SHARED_SETTINGS = (
+    "wal_level", "archive_mode", "archive_command", "archive_library", "shared_preload_libraries", "max_connections",
+    "max_worker_processes", "max_wal_senders", "max_prepared_transactions", "max_locks_per_transaction",
+    "max_replication_slots",
+)  # fmt: skip
+"""The settings whose difference shows only after a failover."""
+SETTINGS = (*SHARED_SETTINGS, "port", "hba_file", "full_page_writes", "fsync", "synchronous_commit")
+OWN_FILES = ("00-heartbeat.conf", "zz-heartbeat-role.conf")
+AUTO_FILE = "postgresql.auto.conf"
+SENDERS_OF_A_COPY = 2
+MOST_NAMES = 20
+FALSE = ("off", "false", "no", "0")
+
+
+class Finding(NamedTuple):
+    text: str
+    remedy: str = ""
+    is_refusal: bool = False
+
+
+class Node(Struct, frozen=True):
+    """A node's installation of PostgreSQL."""
+
+    name: str
+    config: str
+    data: str
+    version: str
+    c_library: str
+    """Its version decides the order of text."""
+    port: str
+    """The port in postgresql.conf itself, at which the agent also looks for the other nodes' servers."""
+    settings: dict[str, str]
+    """The values of SETTINGS at the next start."""
+    access_rules: list[str]
+    free_bytes: int
+    """The free space beside the data's folder."""
+    is_mount_point: bool = False
+
+
+class Line(Struct, frozen=True, array_like=True):
+    """The last line of the configuration files that has a setting."""
+
+    value: str
+    file: str
+
+
+class Database(Struct, frozen=True):
+    name: str
+    locales: list[str] = []
+    extensions: list[str] = []
+    unlogged: list[str] = []
+    """The qualified names of its unlogged tables and sequences, quoted where SQL needs that."""
+    unlogged_bytes: int = 0
+    error: str = ""
+    """Why it could not be examined."""
+
+
+class Source(Struct, frozen=True):
+    node: Node
+    size_bytes: int
+    """Without tablespaces."""
+    lines: dict[str, Line] = {}
+    databases: list[Database] = []
+    tablespaces: list[str] = []
+    """Their folders."""
+    slots: list[str] = []
+    subscriptions: list[str] = []
+    prepared_transactions: list[str] = []
+    wal_folder: str = ""
+    """The target of pg_wal, if that is a link."""
+    other_links: list[str] = []
+
+    @property
+    def libraries(self) -> list[str]:
+        names = (name.strip().strip('"') for name in self.node.settings["shared_preload_libraries"].split(","))
+        return [name for name in names if name]
+
+    @property
+    def has_room_for_dump(self) -> bool:
+        """A dump can be twice as large as its tables, as with bytea."""
+        return 2 * sum(each.unlogged_bytes for each in self.databases) <= self.node.free_bytes
+
+    def is_copied(self, setting: str) -> bool:
+        """Return True if the replicas get the setting with the data."""
+        return setting in self.lines and PurePath(self.lines[setting].file).name == AUTO_FILE
+
+
+class Lacks(Struct, frozen=True):
+    """What the source needs, and a node does not have."""
+
+    libraries: list[str] = []
+    extensions: list[str] = []
+    locales: list[str] = []
+    tablespaces: list[str] = []
+    """The folders that are in use, or that the user postgres cannot create."""
+    wal_folder: bool = False
+
+
+def examine_source(source: Source, missing_libraries: list[str], replicas: int) -> list[Finding]:
+    findings = [*_own_settings(source.node), *_replication(source, replicas), *_lines(source), *_contents(source)]
+    if missing_libraries:
+        text = f"shared_preload_libraries has {_names(missing_libraries)}, without which the server cannot start again"
+        findings.append(Finding(text, "install that, or remove it from the setting", is_refusal=True))
+    return findings
+
+
+def examine_replica(source: Source, node: Node, lacks: Lacks) -> list[Finding]:
+    """Return what keeps a node from replacing the source."""
+    copied = {name: value for name, value in source.node.settings.items() if source.is_copied(name)}
+    settings = node.settings | copied
+    findings = [*_differences(source, node, settings), *_lacking(source, lacks)]
+    if node.is_mount_point:
+        text = f"{node.data} is a mount point, so it cannot be renamed"
+        findings.append(Finding(text, "use a folder below it", is_refusal=True))
+    # A file system may compress, so this is no proof.
+    if node.free_bytes < source.size_bytes:
+        sizes = f"{_megabytes(source.size_bytes)}, and only {_megabytes(node.free_bytes)} are free"
+        findings.append(Finding(f"the copy needs about {sizes} beside {node.data}", "make room there"))
+    return findings
+
+
+def _own_settings(node: Node) -> Iterator[Finding]:
+    settings = node.settings
+    if settings["port"] != node.port:
+        text = f"the port {settings['port']} is not that of postgresql.conf, where the agent reads it"
+        yield Finding(text, "set it only there", is_refusal=True)
+    if settings["hba_file"] != f"{node.config}/pg_hba.conf":
+        text = f"the set-up admits ha_replication in {node.config}/pg_hba.conf, but hba_file is {settings['hba_file']}"
+        yield Finding(text, "admit it there too, on every node")
+    if settings["full_page_writes"] == "off":
+        yield Finding("full_page_writes is off, so a crashed primary cannot be rewound", "set it to on")
+    for name in ("fsync", "synchronous_commit"):
+        if settings[name] not in ("on", "remote_apply"):
+            yield Finding(f"{name} is {settings[name]}, which the agent overrides with on, so commits will be slower")
+    if node.is_mount_point:
+        text = f"{node.data} is a mount point, so this node cannot get a new copy of the data later"
+        yield Finding(text, "use a folder below it")
+
+
+def _replication(source: Source, replicas: int) -> Iterator[Finding]:
+    settings = source.node.settings
+    if settings["wal_level"] == "minimal":
+        yield Finding("wal_level is minimal, which allows no replica", "set it to replica", is_refusal=True)
+    # Each replica streams through one sender, and each node's agent may ask through another.
+    senders, needed = int(settings["max_wal_senders"]), 2 * replicas + 1
+    if senders < needed:
+        text = f"max_wal_senders is {senders}, but the replicas and the agents need up to {needed}"
+        yield Finding(text, f"set it to {max(needed, 10)} on every node", is_refusal=senders < SENDERS_OF_A_COPY)
+
+
+def _lines(source: Source) -> Iterator[Finding]:
+    """Find the lines in the configuration files that are harmless only on a single server."""
+    config, everywhere = PurePath(source.node.config), "remove it there, on every node that has it"
+    for name, line in source.lines.items():
+        file, where = PurePath(line.file), f"{name} is set in {line.file}"
+        is_read_late = source.is_copied(name) or file.parent == config / "conf.d"
+        if file.name in OWN_FILES:
+            continue
+        if name in AGENT_SETTINGS and source.is_copied(name):
+            yield Finding(f"{where}, where the set-up turns it into a comment, because the agent must control it")
+        elif name in AGENT_SETTINGS and is_read_late and file.name > OWN_FILES[-1]:
+            yield Finding(f"{where}, which overrides the agent, so this server will not be promoted", everywhere)
+        elif name in AGENT_SETTINGS and line.value:
+            yield Finding(f"{where}, but the agent will set it for the cluster's own servers")
+        elif name.startswith("recovery_target") and line.value:
+            yield Finding(f"{where}, as after a restore; the agent overrides it")
+        elif name == "recovery_min_apply_delay" and line.value != "0":
+            yield Finding(f"{where}, which delays every failover", everywhere)
+        elif name == "primary_slot_name" and line.value:
+            yield Finding(f"{where}, so a replica cannot follow a primary that lacks this slot", everywhere)
+        elif name == "listen_addresses" and is_read_late and not _is_every_address(line.value):
+            yield Finding(f"{where}, so the other nodes and the floating address may not reach the server", everywhere)
+        elif name == "wal_log_hints" and is_read_late and line.value.lower() in FALSE:
+            yield Finding(f"{where}, so a crashed primary cannot be rewound without data checksums", everywhere)
+        elif name == "restart_after_crash" and is_read_late and line.value.lower() not in FALSE:
+            yield Finding(f"{where}, so a crash of the primary may not lead to a failover", everywhere)
+
+
+def _is_every_address(addresses: str) -> bool:
+    return not {"*", "0.0.0.0", "::"}.isdisjoint(map(str.strip, addresses.split(",")))
+
+
+def _contents(source: Source) -> Iterator[Finding]:
+    kept = "the set-up saves a dump of the rows" if source.has_room_for_dump else "the disk has no room for a dump"
+    for each in source.databases:
+        if each.error:
+            yield Finding(f"the database {each.name} may have unlogged tables, and cannot be examined: {each.error}")
+        if each.unlogged:
+            yield Finding(
+                f"the cluster's first start and every failover empty the unlogged {_names(each.unlogged)} "
+                f"in the database {each.name}; {kept}",
+                "to replicate a table, run ALTER TABLE ... SET LOGGED before the set-up",
+            )
+    if source.slots:
+        yield Finding(
+            f"the replication slots {_names(source.slots)} are not copied, so their consumers stop at a failover",
+            'see "Replication slots" in the manual',
+        )
+    if source.subscriptions:
+        yield Finding(
+            f"the subscriptions {_names(source.subscriptions)} can lose rows in a failover",
+            "run ALTER SUBSCRIPTION ... SET (synchronous_commit = on)",
+        )
+    if source.prepared_transactions:
+        yield Finding(
+            f"the prepared transactions {_names(source.prepared_transactions)} keep their locks on every primary",
+            "commit them or roll them back",
+        )
+    if source.tablespaces:
+        yield Finding(
+            f"the tablespaces in {_names(source.tablespaces)} get the same paths on every node, "
+            "and a later copy needs these folders empty"
+        )
+    for folder in source.tablespaces:
+        if PurePath(folder).is_relative_to(source.node.data):
+            yield Finding(f"the tablespace in {folder} lies inside the data's folder", "move it out", is_refusal=True)
+    if source.other_links:
+        text = f"the links {_names(source.other_links)} in {source.node.data} are not copied"
+        yield Finding(text, "create them on the other nodes after the set-up")
+
+
+def _differences(source: Source, node: Node, settings: dict[str, str]) -> Iterator[Finding]:
+    theirs = source.node
+    for port in dict.fromkeys([node.port, settings["port"]]):
+        if port != theirs.port:
+            text = f"the port is {port} here and {theirs.port} on {theirs.name}"
+            yield Finding(text, "set the same port in postgresql.conf on every node", is_refusal=True)
+    if node.version != theirs.version:
+        text = f"PostgreSQL is {node.version} here and {theirs.version} on {theirs.name}"
+        yield Finding(text, "install the same version on every node")
+    if node.c_library != theirs.c_library:
+        text = f"the C library is {node.c_library} here and {theirs.c_library} on {theirs.name}"
+        yield Finding(f"{text}, so indexes of text may give wrong results", "use the same release on every node")
+    # A command may contain a password, so the values are not shown.
+    if names := [name for name in SHARED_SETTINGS if settings[name] != theirs.settings[name]]:
+        text = f"the settings {_names(names)} differ from those on {theirs.name}, and the configuration is not copied"
+        yield Finding(text, f"make them equal in {node.config}")
+    if count := len(set(theirs.access_rules) - set(node.access_rules)):
+        text = f"pg_hba.conf lacks {count} of the rules on {theirs.name}, so clients may be refused after a failover"
+        yield Finding(text, "add them here")
+
+
+def _lacking(source: Source, lacks: Lacks) -> Iterator[Finding]:
+    name = source.node.name
+    if lacks.libraries:
+        text = f"the libraries {_names(lacks.libraries)}, which {name} preloads, are not installed here"
+        yield Finding(text, "install them", is_refusal=source.is_copied("shared_preload_libraries"))
+    if lacks.extensions:
+        text = f"the extensions {_names(lacks.extensions)} are not installed here, and would fail after a failover"
+        yield Finding(text, "install them")
+    for locale in lacks.locales:
+        users = [each.name for each in source.databases if locale in each.locales]
+        text = f"the locale {locale} does not exist here, so nobody can connect to the databases {_names(users)}"
+        yield Finding(text, "create it with dpkg-reconfigure locales", is_refusal="postgres" in users)
+    for folder in lacks.tablespaces:
+        text = f"the tablespace in {folder} cannot be copied"
+        yield Finding(text, "provide that as an empty folder of the user postgres", is_refusal=True)
+    if lacks.wal_folder:
+        yield Finding(
+            f"pg_wal is a link to {source.wal_folder} on {name}, but the WAL here will be in the data's folder",
+            f"to get the link, provide {source.wal_folder} as an empty folder of the user postgres before the set-up",
+        )
+
+
+def _names(names: Iterable[str]) -> str:
+    listed = list(names)
+    rest = f" and {len(listed) - MOST_NAMES} more" if len(listed) > MOST_NAMES else ""
+    return ", ".join(listed[:MOST_NAMES]) + rest
+
+
+def _megabytes(size: int) -> str:
+    return f"{size >> 20} MB"
