@@ -8,7 +8,7 @@ from functools import partial
 from tests.documents import REPOSITORY, Block
 from tests.lab.client_protocols import TABLE, PostgreSQL
 from tests.lab.hosts import wait_until
-from tests.lab.machines import images
+from tests.lab.machines import images, used_postgresql
 from tests.lab.machines.layers import Image
 from tests.machines.cluster import TIMEOUT_S, Cluster
 from tests.real.support.recipes import Reader, section
@@ -40,7 +40,11 @@ def reader(cluster: Cluster, **changes: str) -> Reader:
     return Reader(cluster.nodes, partial(cluster.run, timeout_s=5 * TIMEOUT_S), {}, replaced | changes)
 
 
-def prepare(cluster: Cluster) -> None:
+def prepare(cluster: Cluster, *, used: bool = False) -> None:
+    """Set up the replicas of a used database, or else of the one that the first node has, which is usually new."""
+    if used:
+        source, *others = (cluster[name] for name in cluster.nodes)
+        used_postgresql.install(source, others)
     reader(cluster).follow(between("Prepare the servers", "Add PostgreSQL to the cluster"))
 
 

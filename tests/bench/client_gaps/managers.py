@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from types import ModuleType
 from typing import NamedTuple
 
@@ -40,6 +40,8 @@ class Recipe(NamedTuple):
     resource: str
     """What a switchover moves."""
     is_database: bool = True
+    preparation: Mapping[str, bool] = {}
+    """The keyword arguments of the module's `prepare`."""
 
 
 class Heartbeat(Contender):
@@ -148,7 +150,7 @@ def running(manager: type[Heartbeat], recipe: Recipe, *, slow_timeouts: bool) ->
         contender = manager(cluster, recipe)
         contender.start(slow_timeouts=slow_timeouts)
         cluster.run(FIRST, f"cibadmin --create --scope resources --xml-text '{POWER}'")
-        steps.prepare(cluster)
+        steps.prepare(cluster, **recipe.preparation)
         machines[FIRST].write("/root/recipe.yaml", steps.configuration())
         contender.apply("recipe.yaml")
         if recipe.is_database:

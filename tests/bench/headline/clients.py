@@ -47,7 +47,7 @@ SUBJECTS = {
     ),
     "postgresql": Subject(
         "PostgreSQL",
-        managers.Recipe(postgresql_recipe, "postgresql-clone"),
+        managers.Recipe(postgresql_recipe, "postgresql-clone", preparation={"used": False}),  # as Patroni's
         DATABASE_PACE,
         "The recipe is [PostgreSQL](howto/postgresql.md). Patroni has Debian's template, with `ttl` 30 and `loop_wait` "
         "10, and etcd on the same hosts. Like the recipe, it acknowledges no write without a replica: "

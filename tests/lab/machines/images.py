@@ -254,7 +254,7 @@ dpkg-deb --fsys-tarfile sudo_*.deb >/lab/sudo.tar"""
 
 def build_all() -> None:
     """Fill the cache with the images that the gate boots. The slowest layers are built side by side."""
-    from tests.lab.machines import rpms  # which imports this module
+    from tests.lab.machines import rpms, used_postgresql  # which import this module
 
     builds = [
         lambda: with_product(debian()),
@@ -269,6 +269,7 @@ def build_all() -> None:
         lambda: with_product(quorum_device()),
         lambda: with_product(pacemaker_remote()),
         lambda: with_product(postgresql()),
+        used_postgresql.history,
         lambda: with_product(mariadb()),
         lambda: with_product(fips_provider()),
         lambda: [rpms.package(release) for release in (1, 2)],
