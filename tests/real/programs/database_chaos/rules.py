@@ -1,0 +1,118 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The decisions of the checks, as pure functions."""
+
+from __future__ import annotations
+
+import enum
+import random
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any, NamedTuple, TypeVar
+
+T = TypeVar("T")
+Status = Mapping[str, Any]
+"""The output of `ha status --output-as json`."""
+
+SELF_HEALING_S = 40
+"""A remedy for a database that is not healthy waits this long, because the cluster may need none."""
+CANNOT_FAIL_OVER = frozenset({"no-failover", "resource-degraded"})
+LASTING_WARNINGS = frozenset({"long-silence", "restart-loop"})
+"""The injected faults cause these, and they outlast their cause. Until they are accepted, no verdict is "well"."""
+CLEANUP, ARCHIVE = "ha resource cleanup", "archive DATA.unarchived"
+COPY = re.compile(r"ha-(postgresql|mariadb) copy")
+
+
+def shuffled_forever(items: Sequence[T], chance: random.Random) -> Iterator[T]:
+    """Yield all items in a random order, again and again. So a run of few rounds leaves none out."""
+    while items:
+        yield from chance.sample(items, len(items))
+
+
+class Write(NamedTuple):
+    """An acknowledged write."""
+
+    number: int
+    target: str
+    """The node or the address to which the client has connected."""
+    began: float
+    lacked: frozenset[int]
+    """The writes that were acknowledged before this one began, and that its server did not have."""
+
+
+def split_brain(writes: Sequence[Write]) -> str:
+    """Describe the first write whose server lacked an earlier acknowledged write, or return "".
+
+    Of two primaries that both acknowledge, one lacks the other's writes. So does a successor that has lost some.
+    """
+    targets = {each.number: each.target for each in writes}
+    for write in writes:
+        if write.lacked:
+            earlier = min(write.lacked)
+            return f"{write.target} acknowledged write {write.number} without write {earlier} of {targets[earlier]}"
+    return ""
+
+
+class Harm(enum.IntEnum):
+    """The worst that a round has done to a node. Only the last justifies its fencing."""
+
+    NONE = 0
+    DATABASE = 1
+    NODE = 2
+
+
+def harm_by_partition(nodes: Sequence[str], isolated: str) -> list[str]:
+    """Return the nodes that a partition may get fenced. Of two nodes, either may lose the race."""
+    return list(nodes) if len(nodes) == 2 else [isolated]
+
+
+def has_recovered(status: Status, *, can_fail_over: bool) -> bool:
+    """Return True if the status is as good as it can be. A database that cannot fail over keeps its warnings."""
+    if can_fail_over:
+        return status["verdict"] == "well"
+    return is_idle(status) and all(each["code"] in CANNOT_FAIL_OVER for each in status["problems"])
+
+
+def is_idle(status: Status) -> bool:
+    """Return True if no node is missing and no action is running or due."""
+    has_all_nodes = all(each["state"] in ("online", "standby") for each in status["nodes"])
+    return has_all_nodes and not status["planned"] and not status["actions"]
+
+
+def has_only_records(status: Status) -> bool:
+    """Return True if all problems of an idle cluster concern the past."""
+    codes = {each["code"] for each in status["problems"]}
+    return is_idle(status) and bool(codes) and codes <= {"operation-failed", *LASTING_WARNINGS}
+
+
+class Remedy(NamedTuple):
+    command: str
+    node: str = ""
+    """Empty if any node will do."""
+
+
+def named_remedies(problems: Iterable[Mapping[str, Any]]) -> set[Remedy]:
+    """Return those of the manual's remedies that the problems name."""
+    found = set()
+    for problem in problems:
+        words = f"{problem['text']} {problem['remedy']}"
+        node = problem["subjects"][-1] if problem["code"] in ("resource-degraded", "operation-failed") else ""
+        if problem["code"] in LASTING_WARNINGS:
+            found.add(Remedy(f"ha problem accept {problem['id']}"))
+        if CLEANUP in words:
+            found.add(Remedy(CLEANUP))
+        if node and (copy := COPY.search(words)):
+            found.add(Remedy(copy[0], node))
+        if node and ".unarchived" in words:
+            found.add(Remedy(ARCHIVE, node))
+    return found
+
+
+def due_remedies(named_for_s: Mapping[Remedy, float], *, is_healthy: bool) -> list[Remedy]:
+    """Return the remedies to apply now, of those that the status has named for these times.
+
+    A copy is never due for a healthy database. It includes a cleanup, which would otherwise hide the need for it.
+    """
+    if is_healthy:
+        return sorted(each for each in named_for_s if not COPY.match(each.command))
+    due = sorted(each for each, seconds in named_for_s.items() if seconds >= SELF_HEALING_S)
+    return [each for each in due if COPY.match(each.command)] or due
