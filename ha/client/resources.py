@@ -48,6 +48,7 @@ from ha.config.without_effect import ONLY_FOR_CLONES
 from ha.lib.masking import STORED
 from ha.pe import view
 from ha.pe.core.placement.required_links import link_on
+from ha.pe.degradations import replicas_needing_primary
 from ha.pe.model.cluster import Resource
 from ha.root import Root
 
@@ -292,12 +293,23 @@ def move(root: Root, name: str, node: str | None = None, *, lifetime: str | None
     if not here or not changes.is_live():
         return proposer.propose()
     proposal = proposer.propose(Goal("promoted" if promoted else "running", resource.id, target))
+    if target in here or _arrives(proposal, resource, target):
+        return proposal
+    waiting = (host for replica, host in replicas_needing_primary(editor.cluster) if replica.top.id == resource.top.id)
+    if not target and (successor := next(waiting, None)):  # the scheduler would choose none, because of the score
+        moves.prefer(editor, subject, successor.name, promoted=True, end=end)
+        proposal = proposer.propose(Goal("promoted", resource.id))
+        if _arrives(proposal, resource, successor.name):
+            return proposal
+    raise ClientError(Exit.UNSATISFIED, *_why_no_move(editor, resource, name, target))
+
+
+def _arrives(proposal: Proposal, resource: Resource, target: str) -> bool:
+    """Return True if the plan brings the resource, or its promoted role, to `target` (default: any node)."""
     parts = {each.xml_id for each in view.primitives([resource])}
-    arrivals = ("promote",) if promoted else ("start", "migrate_from")
+    arrivals = ("promote",) if resource.top.promotable else ("start", "migrate_from")
     steps = [step for step in proposal.plan.steps if step.resource.partition(":")[0] in parts]
-    if target not in here and not any(step.operation in arrivals and target in ("", step.node) for step in steps):
-        raise ClientError(Exit.UNSATISFIED, *_why_no_move(editor, resource, name, target))
-    return proposal
+    return any(step.operation in arrivals and target in ("", step.node) for step in steps)
 
 
 def _why_no_move(editor: Editor, resource: Resource, name: str, target: str) -> tuple[str, str]:

@@ -9,6 +9,7 @@ Call `ha.pe.core.engine.schedule` to turn a CIB into a transition graph.
   simulate/     runs a transition graph against a copy of the CIB, for crm_simulate and plans
   explain/      explains placements and actions to the operator
   view.py       helpers for displaying the status
+  degradations.py     the problems that the agents of running resources report
   possible_nodes.py   the nodes on which the configuration lets each resource run
   msg.py, io/, daemon.py   the pengine worker, which serves the crmd
 

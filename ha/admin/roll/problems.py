@@ -45,6 +45,11 @@ def new_problems(progress: NodeProgress, problems: Iterable[Problem], nodes: Col
     return list(dict.fromkeys(each.text for each in new))
 
 
+def is_reported_by(problem: Problem, resources: Collection[str]) -> bool:
+    """Return True for the degraded result of one of these resources' instances."""
+    return problem.code in ("resource-degraded", "resource-unavailable") and problem.subjects[0] in resources
+
+
 def _marks(problem: Problem, nodes: Collection[str]) -> set[str]:
     if not problem.code:
         return sentence_marks(problem.text, nodes)

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from typing import Literal
 
 from msgspec import Struct
@@ -14,7 +14,7 @@ from ha.admin.kit.progress import wait_while
 from ha.admin.roll.cluster import LiveCluster
 from ha.admin.roll.hosts import Hosts
 from ha.admin.roll.job import Job
-from ha.admin.roll.problems import new_problems, with_problems
+from ha.admin.roll.problems import is_reported_by, new_problems, with_problems
 from ha.admin.roll.replicas import lagging, last_replica_warnings, only_current_copies, usable_scores
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
@@ -204,34 +204,48 @@ class Steps:
             self._cluster.end_standby(node)
         elif not job.in_place:
             self._report(Event(node, "back in the cluster, and in standby as before"))
+        if progress.scores:
+            self._await_replicas(record, progress)
         self._require_no_new_problem(progress)
-        self._await_replicas(record, progress)
         if job.ready:
             self._report(Event(node, "waiting until the --ready command succeeds"))
             self._await(lambda left_s: self._hosts.why_not_ready(node, job.ready, left_s))
             self._require_no_new_problem(progress)
 
     def _await_replicas(self, record: Record, progress: NodeProgress) -> None:
-        """Wait until the promotable resources have as many usable instances as before. A new problem ends the wait."""
+        """Wait until the promotable resources have as many usable instances as before. A new problem ends the wait.
+
+        Their own degraded results do not, because the agents report them for as long as a replica catches up.
+        """
 
         def late() -> list[str]:
-            return lagging(progress.scores, self._cluster.instances()) if progress.scores else []
+            return lagging(progress.scores, self._cluster.instances())
 
+        self._require_no_new_problem(progress, except_from=progress.scores)
         if not (names := late()):
             return
         self._report(Event(progress.node, f"waiting until the replicas of {listed(names)} have caught up"))
         clock, timeout_s = self._clock, self._job.timeout_s
-        end = clock.monotonic() + timeout_s
-        while names:
-            names = wait_while(late, min(PROBLEM_GRACE_S, end - clock.monotonic()), POLL_S, clock)
-            self._require_no_new_problem(progress)
-            if names and clock.monotonic() >= end:
+        end, shown = clock.monotonic() + timeout_s, set[str]()
+        while names := wait_while(late, min(PROBLEM_GRACE_S, end - clock.monotonic()), POLL_S, clock):
+            self._require_no_new_problem(progress, except_from=progress.scores)
+            reasons = [each.text for each in self._cluster.problems() if is_reported_by(each, names)]
+            if clock.monotonic() >= end:
                 self._cluster.save(replace(record, current=replace(progress, are_replicas_late=True)))
-                text = f"after {timeout_s:g} s, fewer instances of {listed(names)} can be promoted than before\n"
-                raise ClientError(Exit.TIMEOUT, text, "To go on without them, add --accept-problems.")
+                text = f"after {timeout_s:g} s, fewer instances of {listed(names)} can be promoted than before"
+                remedy = "To go on without them, add --accept-problems."
+                raise ClientError(Exit.TIMEOUT, "; ".join([text, *reasons]) + "\n", remedy)
+            for reason in (each for each in reasons if each not in shown):
+                self._report(Event(progress.node, f"still waiting: {reason}"))
+            shown.update(reasons)
 
-    def _require_no_new_problem(self, progress: NodeProgress) -> None:
-        if new := self._lasting(progress, lambda: self._problems(progress.node)):
+    def _require_no_new_problem(self, progress: NodeProgress, except_from: Collection[str] = ()) -> None:
+        """Raise if a new problem lasts, unless it is a degraded result of one of the resources in `except_from`."""
+
+        def read() -> list[Problem]:
+            return [each for each in self._problems(progress.node) if not is_reported_by(each, except_from)]
+
+        if new := self._lasting(progress, read):
             remedy = "If that is acceptable, add --accept-problems."
             raise ClientError(Exit.ERROR, f"a new problem has appeared: {'; '.join(new)}\n", remedy)
 

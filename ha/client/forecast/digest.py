@@ -17,6 +17,7 @@ from lxml import etree
 from ha.cib.language.acceptances import is_acceptance
 from ha.client.fence_state.arming import disarmed_for_s
 from ha.client.source import restore_maintenance
+from ha.pe.degradations import promotion_obstacles
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.relevant_attributes import affects_scheduling, attributes_named
 from ha.pe.view import is_there, primitives
@@ -80,6 +81,7 @@ def _resources(cluster: Cluster) -> Iterator[object]:
     results = _UNUSUAL_RESULTS(cluster.document.root)
     assert isinstance(results, list)
     yield sorted(map(str, results))
+    yield from ((each.node.name, each.reason) for each in promotion_obstacles(cluster))  # the warnings quote these
     yield sorted((name, each.granted, each.standby) for name, each in cluster.tickets.items())
 
 

@@ -102,7 +102,8 @@ def _suspended(
     for each in list(found or suspensions) if orphans else ():
         found.setdefault(each, []).extend(orphans)
     for each, names in found.items():
-        yield _Threat(SUSPENDED, each.subject, lost, names, each.text, f"when the work is done: {each.remedy}")
+        cause = "; ".join([each.text, *_reports(diagnosis.case.outcomes, names)])
+        yield _Threat(SUSPENDED, each.subject, lost, names, cause, f"when the work is done: {each.remedy}")
 
 
 def _concerns(suspension: Suspension, family: Collection[str], places: Collection[str], lost: str) -> bool:
@@ -123,7 +124,15 @@ def _needing(diagnosis: Diagnosis, offline: Sequence[Node]) -> Iterator[_Threat]
     for node, names in found.items():
         name = node.name
         remedy = f"to see why: ha explain {name}" if node.is_remote_kind else f"on {name}: ha cluster start"
-        yield _Threat(NEEDS_NODE, name, diagnosis.node, names, f"{name} is offline", remedy)
+        cause = "; ".join([f"{name} is offline", *_reports(diagnosis.case.outcomes, names)])
+        yield _Threat(NEEDS_NODE, name, diagnosis.node, names, cause, remedy)
+
+
+def _reports(outcomes: Iterable[Outcome], names: Collection[str]) -> list[str]:
+    """Return the agents' own reasons why the replicas of these primitives would not be promoted."""
+    primaries = (each for each in outcomes if each.resource in names and each.promoted_before)
+    reasons = (reason for each in primaries for reason in each.reasons)
+    return [each.text for each in reasons if each.code == "resource-degraded"][:MAX_REASONS]
 
 
 def _failing(diagnosis: Diagnosis, before: Mapping[str, Placement]) -> Iterator[_Threat]:
@@ -162,8 +171,12 @@ def _explained(outcome: Outcome, service: str) -> tuple[str, str]:
     reasons = sorted(outcome.reasons, key=lambda each: each.code in _INTENDED)
     if reasons[0].code == "not-promoted":
         others = listed(outcome.after, MAX_NAMES)
+        cause = f"the promotion score of {service} on {others} does not allow a promotion"
+        if reports := _reports([outcome], [outcome.resource]):
+            remedy = f"fix what the agent reports, so that it raises the score; see: ha explain {service}"
+            return "; ".join([cause, *reports]), remedy
         remedy = f"repair the instance on {others}, so that its agent raises the score; see: ha explain {service}"
-        return f"the promotion score of {service} on {others} does not allow a promotion", remedy
+        return cause, remedy
     remedy = reasons[0].remedy or f"see: ha explain {service}"
     cause = "; ".join(each.text for each in reasons[:MAX_REASONS])
     return cause, f"add a node that can run it; or: {remedy}" if reasons[0].code in _INTENDED else remedy

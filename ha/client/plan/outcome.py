@@ -12,6 +12,7 @@ from ha.cib.language.values import integer
 from ha.client.plan.deviations import deviations
 from ha.client.plan.model import Plan, Step, configured_name
 from ha.pe import view
+from ha.pe.degradations import degradations
 from ha.pe.model.cluster import Cluster, Resource
 
 _PENDING = "-1"
@@ -93,7 +94,7 @@ def outcome_of(plan: Plan, cluster: Cluster, seconds: float, wanted: Iterable[st
         if (resource := cluster.find(name)) is not None:
             expected += [configured_name(each.id) for each in view.primitives([resource])]
     edited = [each.name for each in plan.differences if each.kind in ("resource", "fence device")]
-    failures, degradations = _failed_operations(plan, cluster)
+    failures, degraded = _failed_operations(plan, cluster)
     failed = {failure.resource for failure in failures}
     running, stopped = {}, []
     for name in dict.fromkeys([*expected, *last_steps, *edited]):
@@ -111,26 +112,26 @@ def outcome_of(plan: Plan, cluster: Cluster, seconds: float, wanted: Iterable[st
             stopped.append(name)
     found = deviations(plan, cluster, {failure.resource for failure in failures})
     failures += [Failure(each.resource, each.text) for each in found if each.is_failure]
-    notes = (*degradations, *(each.text for each in found if not each.is_failure))
+    notes = (*degraded, *(each.text for each in found if not each.is_failure))
     return Outcome(seconds, running, tuple(failures), tuple(stopped), notes)
 
 
 def _failed_operations(plan: Plan, cluster: Cluster) -> tuple[list[Failure], list[str]]:
-    """Return the failures since the plan, and a note for each resource that runs but is degraded."""
+    """Return the failures since the plan, and a note for each resource that runs but is degraded.
+
+    That an instance is unavailable is only a note too: a new primary often waits a moment for its first replica.
+    """
     concerned = {configured_name(step.resource) for step in plan.steps}
-    failures, degradations = [], []
+    failures = []
     for failure in cluster.failed:
         name, entry = configured_name(failure.resource_id), failure.element
-        if name not in concerned or not _is_since(entry.get("last-rc-change"), plan):
-            continue
-        if view.is_degraded(entry):
-            degradations.append(f"{name} is degraded on {failure.node.name}: {view.reason_of(failure)}")
-        else:
+        if name in concerned and _is_since(entry.get("last-rc-change"), plan) and not view.is_degraded(entry):
             is_probe = entry.get("operation") == "monitor" and entry.get("interval") == "0"
             operation = "probe" if is_probe else entry.get("operation")
             text = f"{operation} of {name} failed on {failure.node.name}: {view.reason_of(failure)}"
             failures.append(Failure(name, text))
-    return failures, degradations
+    recent = (each for each in degradations(cluster) if _is_since(each.entry.get("last-rc-change"), plan))
+    return failures, [each.text for each in recent if each.instance.xml_id in concerned]
 
 
 def _is_since(unix_seconds: str | None, plan: Plan) -> bool:

@@ -5,9 +5,8 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
 
-from ha.cib.language.history import LAST_FAILURE, has_never_started
+from ha.cib.language.history import has_never_started
 from ha.cib.language.rules import evaluate
-from ha.cib.language.values import integer
 from ha.client.problems import Problem, error, warning
 from ha.client.status.carriers import remedy_for_link
 from ha.client.status.instances import WantedInstances
@@ -17,7 +16,8 @@ from ha.pe.core.check_retries import check_ban
 from ha.pe.core.configuration.resources import target_role
 from ha.pe.core.kinds.clone import Clone
 from ha.pe.core.status.failcounts import fail_count, has_fail_counts
-from ha.pe.model.cluster import Cluster, FailedOperation, Node, Resource
+from ha.pe.degradations import degradations
+from ha.pe.model.cluster import Cluster, Node, Resource
 from ha.pe.model.roles import Role
 from ha.pe.view import agent_name, is_degraded, is_there, primitives, reason_of
 
@@ -126,6 +126,7 @@ def resource_problems(cluster: Cluster, statuses: Sequence[ResourceStatus]) -> I
     """Yield the problems of all resources. The instances of a clone may yield the same one."""
     explained = explained_connections(cluster)
     yield from _failures(cluster, explained)
+    yield from _degradations(cluster, explained)
     yield from _missing([each for each in statuses if each.id not in explained])
     failing_nodes = [node for node in cluster.nodes if has_fail_counts(node)]
     for instance in primitives(cluster.resources):
@@ -155,14 +156,13 @@ def _missing(statuses: Sequence[ResourceStatus]) -> Iterator[Problem]:
 
 
 def _failures(cluster: Cluster, skipped: Collection[str]) -> Iterator[Problem]:
-    """Yield one problem for each operation of a resource that has failed, and each instance that is degraded now."""
+    """Yield one problem for each operation of a resource that has failed."""
     failed: dict[tuple[str, str], dict[str, set[Node]]] = {}
-    for failure in (each for each in cluster.failed if each.resource_id not in skipped):
+    for failure in cluster.failed:
+        if failure.resource_id in skipped or is_degraded(failure.element):
+            continue
         resource = cluster.find(failure.resource_id)
         name = failure.resource_id if resource is None else resource.xml_id
-        if is_degraded(failure.element):
-            yield from _degradation(name, failure)
-            continue
         by_reason = failed.setdefault((name, str(failure.element.get("operation"))), {})
         by_reason.setdefault(reason_of(failure), set()).add(failure.node)
     for (name, task), by_reason in failed.items():
@@ -173,15 +173,18 @@ def _failures(cluster: Cluster, skipped: Collection[str]) -> Iterator[Problem]:
         yield warning("operation-failed", [name, task], f"{task} of {name} failed {places}", remedy, among=names)
 
 
-def _degradation(name: str, failure: FailedOperation) -> Iterator[Problem]:
-    """Yield a warning while the result is the instance's latest, or that of a monitor that still runs."""
-    history = failure.element.getparent()
-    entries = [] if history is None else [each for each in history if not each.get("id", "").endswith(LAST_FAILURE)]
-    latest = max((integer(each.get("call-id")) or 0 for each in entries if each.get("interval") == "0"), default=0)
-    if any(is_degraded(each) and (integer(each.get("call-id")) or 0) >= latest for each in entries):
-        text = f"{name} is degraded on {failure.node.name}: {reason_of(failure)}"
-        remedy = "fix the cause; the warning ends with the next monitor"
-        yield warning("resource-degraded", [name, failure.node.name], text, remedy)
+def _degradations(cluster: Cluster, skipped: Collection[str]) -> Iterator[Problem]:
+    """Yield a problem for each instance that is degraded now. The two have different ids, so that an accepted warning
+    cannot cover the error.
+    """
+    for each in (each for each in degradations(cluster) if each.instance.id not in skipped):
+        subjects = [each.instance.xml_id, each.node.name]
+        if each.is_unavailable:
+            remedy = "fix the cause: the cluster does not recover from it. The error ends with the next monitor"
+            yield error("resource-unavailable", subjects, each.text, remedy)
+        else:
+            remedy = "fix the cause; the warning ends with the next monitor"
+            yield warning("resource-degraded", subjects, each.text, remedy)
 
 
 def _listed(cluster: Cluster, nodes: Collection[Node]) -> str:

@@ -93,6 +93,7 @@ const TABLE = [
   [["target-role"], [start]],
   [["operation-failed", "failed-too-often", "check-retry", "resource-blocked"], [cleanUp, explain, log]],
   [["resource-not-running", "instances-missing", "not-promoted", "multiple-active", "action-blocked"], [explain]],
+  [["resource-unavailable"], [explain, log]],
   [["check-failing", "monitor-slow", "monitor-timed-out"], [log, edit]],
   [["restart-loop", "stop-slow", "monitor-missing", "monitor-overdue", "resource-degraded", "replica-outdated"], [explain, log]],
   [["operation-retried"], [log]],

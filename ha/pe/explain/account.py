@@ -14,6 +14,7 @@ from ha.pe.core.graph.causes import causes_of
 from ha.pe.core.placement.node_scores import NODE_STATE, SYMMETRIC_DEFAULT
 from ha.pe.core.placement.required_links import stranded
 from ha.pe.core.status.failcounts import fail_count
+from ha.pe.degradations import promotion_obstacles
 from ha.pe.explain.recorded_run import GROUP_MEMBERS, Judgement, planned_nodes, present, reaches, subject
 from ha.pe.model.action import OPTIONAL, PSEUDO, RUNNABLE
 from ha.pe.model.cluster import Node, Resource
@@ -270,6 +271,7 @@ def promotions(judged: Judgement, resource: Resource) -> Iterator[str]:
     for clone in (resource, *resource.children):
         if not clone.is_clone or not clone.promotable:
             continue
+        obstacles = list(promotion_obstacles(judged.cluster))
         for instance in clone.children:
             place = instance.location(assigned=True)
             terms = counting(judged.reasons.promotion_terms(instance))
@@ -277,4 +279,6 @@ def promotions(judged: Judgement, resource: Resource) -> Iterator[str]:
                 continue
             role = "promoted" if instance.state(False) is Role.PROMOTED else "unpromoted"
             causes = "; ".join(f"{cause_in_words(judged, term.cause)} ({readable(term.amount)})" for term in terms)
-            yield f"{instance.printable_id} will be {role} on {place.node.name}: {causes}"
+            parts = list(primitives([instance]))
+            reports = "".join(f". Its agent reports: {each.reason}" for each in obstacles if each.instance in parts)
+            yield f"{instance.printable_id} will be {role} on {place.node.name}: {causes}{reports}"

@@ -86,6 +86,14 @@ def test_a_degraded_result_is_a_warning_until_the_monitor_succeeds_or_the_resour
     assert warnings(0, start_call=1) == warnings(190, start_call=3) == []
 
 
+def test_a_degraded_start_ends_with_the_first_monitor_that_succeeds():
+    start = operation("web", "start", "n1", rc=190, more='exit-reason="unavailable: warming up"')
+    success = operation("web", "monitor", "n1", interval_ms=1000, call=2)
+    for monitor, codes in (("", ["resource-unavailable"]), (success, [])):
+        cluster = view_of(cib(resources=primitive("web"), history=[{"n1": {"web": start + monitor}}]), 10)
+        assert [each.code for each in status_of(cluster).problems if "web" in each.subjects] == codes
+
+
 def test_all_nodes_give_a_problem_the_same_id_while_it_lasts():
     cluster, home = running_cluster(4, fencing=False)
     ailing = next(name for name in cluster.world.nodes if name not in (home, dc_of(cluster)))

@@ -10,6 +10,7 @@ from ha.admin.roll.job import Job
 from ha.admin.roll.run import Roll
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.problems import error, warning
 from tests.unit.roll.world import BOOT_S, Killed, World
 
 REBOOT = Job(("patch",), reboot=True, timeout_s=600)
@@ -198,3 +199,40 @@ def test_the_last_replica_is_announced_before_the_roll_and_before_its_standby(ca
     assert warning.startswith("the only replica of db that can be promoted is on n2.")
     world.roll(REBOOT)
     assert warning in capsys.readouterr().out.splitlines()[0]
+
+
+def reporting_world(resync_s):
+    """Return a world whose database reports problems while a node is away or catches up, and for 15 s longer."""
+    world = world_with(db="n1")
+    world.resync_s, of_nodes = resync_s, world.problems
+
+    def problems():
+        is_short = world.standby or any(0 < at_s > world.monotonic() - 15 for at_s in world.current_at.values())
+        reported = [
+            warning("resource-degraded", ["db", "n3"], "db is degraded on n3: it lacks another replica"),
+            error("resource-unavailable", ["db", "n1"], "db is unavailable on n1: commits wait"),
+        ]
+        return of_nodes() + reported * bool(is_short)
+
+    world.problems = problems
+    return world
+
+
+@pytest.mark.parametrize("resync_s", [1, 300])
+def test_what_an_agent_reports_until_its_replicas_have_caught_up_does_not_stop_the_roll(resync_s, capsys):
+    world = reporting_world(resync_s)
+    assert world.roll(REBOOT) and len(world.did("reboot")) == 3
+    assert world.monotonic() <= 3 * (BOOT_S + resync_s + 15 + 2)
+    assert capsys.readouterr().out.count("still waiting: db is unavailable on n1") == (3 if resync_s > 20 else 0)
+
+
+def test_a_replica_that_never_catches_up_is_reported_with_its_agents_reason():
+    with pytest.raises(ClientError, match="than before; db is degraded on n3: it lacks another replica"):
+        reporting_world(10_000).roll(REBOOT)
+
+
+def test_what_an_agent_still_reports_after_the_catching_up_stops_the_roll():
+    world = world_with(db="n1")
+    world.on_command = lambda node: world.troubles.append(("resource-unavailable", "db", "n1"))
+    with pytest.raises(ClientError, match="at n2: a new problem"):
+        world.roll(REBOOT)

@@ -1,0 +1,106 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The degraded results that hold now: a resource runs, and its agent reports a problem with the exit code 190 or 191.
+
+They are read from the operation history. The scheduler's list of failures would not do: it keeps a result whose cause
+has ended, and drops a lasting one after the failure-timeout.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from lxml import etree
+from lxml.etree import _Element as Element
+
+from ha.cib.language import databases
+from ha.cib.language.history import DEGRADED, DEGRADED_PROMOTED, LAST_FAILURE, Execution
+from ha.cib.language.values import integer
+from ha.pe.core.instances.promotion import promotion_score
+from ha.pe.core.status.failcounts import base_name
+from ha.pe.model.cluster import Cluster, Node, Resource
+from ha.pe.model.roles import Role
+from ha.pe.view import RC_WORDS, is_degraded, is_there, primitives
+
+UNAVAILABLE = "unavailable: "
+"""Begins the exit reason of a resource that runs, but cannot do its work."""
+_HISTORIES = etree.XPath(
+    f"status/node_state/lrm/*/*[lrm_rsc_op[@rc-code='{DEGRADED}' or @rc-code='{DEGRADED_PROMOTED}']]"
+)
+
+
+class Degradation(NamedTuple):
+    """The current degraded result of one instance."""
+
+    instance: Resource
+    node: Node
+    entry: Element
+
+    @property
+    def is_unavailable(self) -> bool:
+        return self.entry.get("exit-reason", "").startswith(UNAVAILABLE)
+
+    @property
+    def reason(self) -> str:
+        """The agent's own words, without the prefix UNAVAILABLE."""
+        words = self.entry.get("exit-reason", "").removeprefix(UNAVAILABLE)
+        return words or RC_WORDS[int(self.entry.get("rc-code", DEGRADED))]
+
+    @property
+    def text(self) -> str:
+        state = "unavailable" if self.is_unavailable else "degraded"
+        return f"{self.instance.xml_id} is {state} on {self.node.name}: {self.reason}"
+
+
+def degradations(cluster: Cluster) -> Iterator[Degradation]:
+    """Yield the current degraded result of each instance that runs on an online node, in the configuration's order."""
+    histories = _HISTORIES(cluster.document.root)
+    assert isinstance(histories, list)
+    entries: dict[tuple[str, Node | None], Element] = {}
+    for history in histories:
+        assert isinstance(history, Element)
+        if (entry := _current_entry(history)) is not None:
+            state = next(history.iterancestors("node_state"))
+            entries[history.get("id", ""), cluster.node(state.get("uname"))] = entry
+    for instance in primitives(cluster.resources) if entries else ():
+        names = (instance.history_id or instance.id, instance.id if instance.unique else base_name(instance.id))
+        for node in filter(is_there, instance.active):
+            entry = next((entries[name, node] for name in names if (name, node) in entries), None)
+            if entry is not None:
+                yield Degradation(instance, node, entry)
+
+
+def promotion_obstacles(cluster: Cluster) -> Iterator[Degradation]:
+    """Yield the degraded results of the replicas whose agent has set a negative promotion score, or none."""
+    for each in degradations(cluster):
+        if each.instance.top.promotable and each.instance.orig_role is not Role.PROMOTED:
+            score, is_absent = promotion_score(each.instance, each.node)
+            if is_absent or score < 0:
+                yield each
+
+
+def replicas_needing_primary(cluster: Cluster) -> Iterator[tuple[Resource, Node]]:
+    """Yield the replicas of our own database agents that can take over in a switchover, but not in a failover."""
+    for instance in primitives(cluster.resources):
+        if instance.agent in databases.AGENTS and instance.orig_role is not Role.PROMOTED and not instance.failed:
+            for node in filter(is_there, instance.active):
+                if promotion_score(instance, node)[0] == databases.NEEDS_PRIMARY_SCORE:
+                    yield instance, node
+
+
+def _current_entry(history: Element) -> Element | None:
+    """Return the worst degraded result of the monitors that run, or until one has a result, of the latest operation."""
+    entries = [
+        each
+        for each in history.iterchildren("lrm_rsc_op")
+        if not each.get("id", "").endswith(LAST_FAILURE) and integer(each.get("op-status")) != Execution.PENDING
+    ]
+    latest = max((_call_id(each) for each in entries if each.get("interval") == "0"), default=0)
+    current = [each for each in entries if _call_id(each) >= latest]
+    monitors = [each for each in current if each.get("interval") != "0"]
+    degraded = filter(is_degraded, monitors or current)
+    return max(degraded, key=lambda each: each.get("exit-reason", "").startswith(UNAVAILABLE), default=None)
+
+
+def _call_id(entry: Element) -> int:
+    return integer(entry.get("call-id")) or 0
