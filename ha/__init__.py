@@ -40,6 +40,7 @@ The other packages, and the modules log_events, node_config and root:
     ipc         the unix sockets between a node's processes
     lib         the small libraries, such as those for files, /proc, ssh, ciphers and masking
     log_events  the manual's name for ha.lib.log_events
+    mariadb     the command `ha-mariadb status`
     node_config a node's members and timings, on either cluster layer
     playground  real nodes on one machine
     postgresql  the agent and the command of the PostgreSQL recipe
@@ -64,10 +65,10 @@ A rule that a command shares with a worker is in the worker's `model`. admin, cl
 `core` or `daemon`, except the scheduler's core. A package's `__init__.py` is its map, and loads nothing heavy.
 
 Imports form no cycle, and point down in the order below, which pyproject.toml enforces. Apart from imports of a `msg`,
-there are three exceptions: rmd asks ha.corosync for corosync.conf and the node's name, connectd uses lrmd's model,
-and ha.cli.server imports toolsd's daemon.
+there are four exceptions: rmd asks ha.corosync for corosync.conf and the node's name, connectd uses lrmd's model,
+ha.cli.server imports toolsd's daemon, and ha.postgresql.status is a command above cli.
 
-    toolsd > cli > mgmtd > playground > admin | sim > client > drill > config > crm
+    toolsd | mariadb > cli > mgmtd > playground > admin | sim > client > drill > config > crm
         > pe | te | lrm | stonith | attrd | remote | gateway | haresources > proxy > cib > corosync, node_config > ccm
         > heartbeat | logd > shell > rmd > apphbd > runner > ipc > postgresql > lib, root
 """

@@ -8,4 +8,6 @@ render    text, XML and JSON output
 report    the archive of `ha report` and `crm_report`
 manuals   man pages and shell completion, made from the commands' own help
 server    the C program that passes a call to toolsd
+
+database_status   what `ha-postgresql status` and `ha-mariadb status` share
 """

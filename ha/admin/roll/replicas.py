@@ -49,8 +49,7 @@ def promotable_instances(cluster: Cluster) -> list[Instance]:
     """Return the instances of all enabled promotable resources."""
     if not any(each.top.promotable for each in primitives(cluster.resources)):
         return []
-    cluster = read(cluster.document.root, cluster.now, histories=cluster.histories)
-    read_constraints(cluster)
+    cluster = with_constraints(cluster)
     found = []
     for clone in dict.fromkeys(each.top for each in primitives(cluster.resources) if each.top.promotable):
         for instance in (each for each in clone.children if not each.removed and not disabled(each)):
@@ -63,12 +62,24 @@ def promotable_instances(cluster: Cluster) -> list[Instance]:
     return found
 
 
-def _replica_score(clone: Resource, instance: Resource, node: Node) -> int:
+def with_constraints(cluster: Cluster) -> Cluster:
+    """Return a new view of the same CIB, in which the constraints are read too."""
+    cluster = read(cluster.document.root, cluster.now, histories=cluster.histories)
+    read_constraints(cluster)
+    return cluster
+
+
+def is_kept_from_promotion(clone: Resource, instance: Resource, node: Node) -> bool:
+    """Return True if a constraint bans the promoted role from the node. The cluster must be `with_constraints`."""
     owners = (clone.outermost, clone, instance)
     places = (
         place for owner in owners for each in owner.locations if each.role is Role.PROMOTED for place in each.candidates
     )
-    is_banned = any(place.score <= MINUS_INFINITY and _host(place.node) == _host(node) for place in places)
+    return any(place.score <= MINUS_INFINITY and _host(place.node) == _host(node) for place in places)
+
+
+def _replica_score(clone: Resource, instance: Resource, node: Node) -> int:
+    is_banned = is_kept_from_promotion(clone, instance, node)
     return 0 if is_banned or instance.failed else max(0, promotion_score(instance, node)[0])
 
 
