@@ -16,6 +16,7 @@ from ha.config.validation.characters import character_findings
 from ha.config.validation.checks import check_findings
 from ha.config.validation.conflicts import conflict_findings
 from ha.config.validation.constraints import colocated_tags, cyclic_orders, unused_templates
+from ha.config.validation.databases import database_findings
 from ha.config.validation.durations import duration_findings
 from ha.config.validation.effects import effect_findings
 from ha.config.validation.finding import Finding
@@ -101,6 +102,7 @@ def _findings(
     yield from ability_findings(tree, catalog)
     yield from misspelt_node_attributes(tree)
     yield from node_findings(tree, members)
+    yield from database_findings(tree, members)
     yield from remote_node_findings(tree, members)
     unknown = {(each.element, each.key) for each in about_agents if each.kind == "parameter"}
     yield from (each for each in effect_findings(tree) if (each.element, each.key) not in unknown)
