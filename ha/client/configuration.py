@@ -25,11 +25,13 @@ from lxml.etree import _Element as Element
 
 from ha.cib.language.saved_xml import compression_of
 from ha.cib.model.document import Document
+from ha.cib.model.sections import configuration_of
 from ha.client import changes
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.plan import handover, model
 from ha.client.plan.model import Difference, Plan, SecretSource
+from ha.client.plan.sole_copies import doubtful_marks, keep_marks
 from ha.client.secrets import stored as stored_secrets
 from ha.client.secrets.declared import declared_secrets
 from ha.client.secrets.masked_cib import merge_remote
@@ -143,6 +145,8 @@ def merge_form(
             merged = merging.merge(form, cib, catalog)
         merged, skipped = (merged, []) if offline else skip_absent_nodes(merged, nodes)
         nodes = (*nodes, *skipped)
+        of_marks = doubtful_marks(merged.configuration) if is_initial else []
+        of_marks += [] if is_initial or offline else keep_marks(configuration_of(cib), merged.configuration)
         findings = validate(merged.configuration, catalog, cib.find("configuration"), nodes=nodes, offline=offline)
     is_whole_export = is_initial and all(name in form.sections for name in EXPORTED_SECTIONS)
     findings = [as_in_a_file(each, is_whole_export=is_whole_export) for each in findings]
@@ -153,7 +157,7 @@ def merge_form(
         lines = [_located(each, merged) for each in listed] + ([f"and {len(more)} more errors"] if more else [])
         raise ClientError(Exit.CONFIGURATION, "\n".join(lines)).quoting(each.advice for each in listed)
     warnings = (_located(each, merged) for each in findings if each.severity != "error")
-    return merged, (*map(str, merged.warnings), *warnings)
+    return merged, (*map(str, merged.warnings), *warnings, *of_marks)
 
 
 def compile_form(

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import copy
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -18,17 +18,19 @@ from lxml import etree
 from lxml.etree import _Element as Element
 
 from ha.cib.io import history as files
+from ha.cib.language.databases import is_sole_copy_mark
+from ha.cib.language.drbd_bans import DRBD_BAN_PREFIX, drbd_bans_in
 from ha.cib.language.node_names import node_key
 from ha.cib.language.options import ClusterOptions
 from ha.cib.language.parse import parse
 from ha.cib.language.refusal import Refusal
-from ha.cib.model.document import attributes_of
 from ha.cib.model.version import version_of
 from ha.client import changes
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.plan.differences import differences
 from ha.client.plan.model import Difference, Plan
+from ha.client.plan.sole_copies import carry_over
 from ha.client.source.cib_choice import chosen_file
 from ha.client.source.xml_input import read_file
 from ha.config.form.preserved import is_record
@@ -90,7 +92,7 @@ def plan_restore(root: Root, number: str) -> Plan:
     """Plan the return to a stored configuration.
 
     The list of nodes, standby, maintenance, accepted warnings and the options that the cluster itself writes stay as
-    they are now.
+    they are now. So do the records of where the latest data is: PostgreSQL's sole copy, and DRBD's bans.
     """
     current = changes.current_cib(root)
     earlier = copy.deepcopy(_section(_find(root, current, number), "configuration"))
@@ -98,8 +100,9 @@ def plan_restore(root: Root, number: str) -> Plan:
     def restore(cib: Element) -> None:
         present = _section(cib, "configuration")
         options = _section(earlier, "crm_config")
-        _carry_over(_section(present, "crm_config"), options, "cluster_property_set", _is_kept_option)
+        carry_over(_section(present, "crm_config"), options, "cluster_property_set", _is_kept_option)
         _restore_nodes(_section(present, "nodes"), _section(earlier, "nodes"))
+        _keep_drbd_bans(cib, earlier)
         cib.replace(present, earlier)
 
     return changes.plan_edit(root, restore, cib=current)
@@ -107,6 +110,19 @@ def plan_restore(root: Root, number: str) -> Plan:
 
 def _is_kept_option(name: str | None) -> bool:
     return name in _KEPT_OPTIONS or is_record(name)
+
+
+def _is_kept_node_attribute(name: str | None) -> bool:
+    return name in _KEPT_NODE_ATTRIBUTES or is_sole_copy_mark(name)
+
+
+def _keep_drbd_bans(cib: Element, earlier: Element) -> None:
+    """Give the <configuration> `earlier` the present bans of DRBD, for the resources that it has."""
+    constraints, ids = _section(earlier, "constraints"), {each.get("id") for each in earlier.iterfind("resources//*")}
+    constraints[:] = [each for each in constraints if not each.get("id", "").startswith(DRBD_BAN_PREFIX)]
+    present = list(cib.iterfind("configuration/constraints/*"))
+    for ban in (each for each in drbd_bans_in(cib) if each.get("rsc") in ids):
+        constraints.insert(present.index(ban), copy.deepcopy(ban))
 
 
 def _restore_nodes(present: Element, earlier: Element) -> None:
@@ -118,25 +134,11 @@ def _restore_nodes(present: Element, earlier: Element) -> None:
         if restored is None or restored.get("uname") != node.get("uname"):
             restored = copy.deepcopy(node)
         else:
-            _carry_over(node, restored, "instance_attributes", lambda name: name in _KEPT_NODE_ATTRIBUTES)
+            carry_over(node, restored, "instance_attributes", _is_kept_node_attribute)
         nodes.append(restored)
     names = {node_key(node.get("uname", "")) for node in present}
     remote = earlier.findall("node[@type='remote']")  # these come back with their connection resources
     earlier[:] = [*nodes, *(node for node in remote if node_key(node.get("uname", "")) not in names)]
-
-
-def _carry_over(present: Element, earlier: Element, set_tag: str, is_kept: Callable[[str | None], bool]) -> None:
-    """Replace the pairs whose names are kept in the sets of `earlier` by those of `present`."""
-    sets = {each.get("id"): each for each in earlier.iterchildren(set_tag)}
-    for each in sets.values():
-        each[:] = [pair for pair in each if not is_kept(pair.get("name"))]
-    for each in present.iterchildren(set_tag):
-        for position, pair in enumerate(each):
-            if is_kept(pair.get("name")):
-                if each.get("id") not in sets:
-                    sets[each.get("id")] = etree.SubElement(earlier, set_tag, attributes_of(each))
-                    sets[each.get("id")].extend(map(copy.deepcopy, each.iterchildren("rule")))
-                sets[each.get("id")].insert(position, copy.deepcopy(pair))
 
 
 def _section(parent: Element, tag: str) -> Element:

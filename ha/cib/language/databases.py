@@ -3,9 +3,26 @@
 
 from __future__ import annotations
 
+from lxml.etree import _Element as Element
+
 POSTGRESQL = ("PostgreSQL", "ocf", "heartbeat")
 MARIADB = ("MariaDBReplication", "ocf", "heartbeat")
 AGENTS = (POSTGRESQL, MARIADB)
 """Each as its type, class and provider."""
 NEEDS_PRIMARY_SCORE = -1
 """The promotion score of a sound replica that can take over only while the former primary's server still answers."""
+
+
+def is_sole_copy_mark(name: str | None) -> bool:
+    """Return True for the node attribute that marks a PostgreSQL server as the only one with the latest writes."""
+    return name is not None and name.endswith("-sole-copy")
+
+
+def sole_copy_marks(configuration: Element) -> set[tuple[str, str]]:
+    """Return the node and the attribute's name of each such mark."""
+    return {
+        (node.get("uname", ""), pair.get("name", ""))
+        for node in configuration.iterfind("nodes/node")
+        for pair in node.iterfind("instance_attributes/nvpair[@value='true']")
+        if is_sole_copy_mark(pair.get("name"))
+    }

@@ -104,6 +104,7 @@ def _restore_nodes(root: Root, saved: archive.Backup, timeout_s: float, *, seeks
             unwritten = work.check(seeks_original=seeks_original)
         if lacking := ", ".join(name for name in unwritten if name not in saved.copies):
             terminal.warn(f"the backup lacks the files and addresses of {lacking}; another node's files are used")
+        terminal.warn(*work.warnings)
         if dry_run:
             terminal.line(f"{subject} would be restored on {names}.")
             return False

@@ -6,6 +6,7 @@ from __future__ import annotations
 from lxml import etree
 
 from ha.cib.language.acceptances import is_acceptance
+from ha.cib.language.databases import is_sole_copy_mark
 from ha.cib.language.drbd_bans import DRBD_BAN_PREFIX
 from ha.cib.language.options import REFRESH_STAMP, ClusterOptions
 
@@ -34,7 +35,7 @@ def is_preserved_pair(owner_tag: str, set_tag: str, name: str) -> bool:
     if owner_tag == "crm_config":
         return name in _OPTIONS or is_record(name)
     if owner_tag == "node" and set_tag == "instance_attributes":
-        return name in _NODE_ATTRIBUTES or name.startswith(_PROMOTION_SCORE_PREFIX)
+        return name in _NODE_ATTRIBUTES or name.startswith(_PROMOTION_SCORE_PREFIX) or is_sole_copy_mark(name)
     return owner_tag in RESOURCE_TAGS and set_tag == "meta_attributes" and name in _META_ATTRIBUTES
 
 
