@@ -67,7 +67,7 @@ def _obstacle_to_failover(
     if source in sole_copies:
         return f"{source} commits alone until a replica has caught up"
     if silent := sorted(errors.keys() - {source}):
-        return f"a promotion needs the answer of {silent[0]}: {errors[silent[0]]}"
+        return f"a promotion needs the server on {silent[0]}: {errors[silent[0]]}"
     try:
         most_advanced(node, remaining, nodes, sole_copies)
     except Error as error:

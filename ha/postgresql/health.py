@@ -138,7 +138,7 @@ def is_unconfirmed(settings: Settings, senders: Iterable[Sender]) -> bool:
 def warnings_of_primary(
     health: Health, host: Host, replicas: Mapping[str, Position], errors: Mapping[str, str]
 ) -> Iterator[str]:
-    """`replicas` and `errors` are the results of new logins to the servers that follow this one."""
+    """`replicas` are the servers that follow this one, and `errors` are from new logins to them."""
     for node, error in errors.items():
         yield f"after a switchover, this server could not follow {node}: {error}"
     if host.mistake:

@@ -92,8 +92,9 @@ class Monitor:
         )
         if problem:
             yield str(problem)
-        answers = self._queries.positions(sorted(self._cluster.nodes.intersection(each.name for each in senders)))
-        yield from health.warnings_of_primary(found, host, answers.positions, answers.errors)
+        followers = sorted(self._cluster.nodes.intersection(each.name for each in senders))
+        replicas = self._queries.positions(followers).positions if found.slots else {}
+        yield from health.warnings_of_primary(found, host, replicas, self._queries.refusals(followers))
         yield from health.warnings_of_any_server(state, found, host)
         self._wal.return_unarchived()
 

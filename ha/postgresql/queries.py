@@ -4,7 +4,6 @@
 from __future__ import annotations
 
 import json
-import subprocess
 from collections.abc import Iterable
 from typing import NamedTuple
 
@@ -23,6 +22,8 @@ APPROVED_TIMELINE, REPLAYED_START, UNREACHED = (
 )
 """Settings of the role file, which the other nodes can ask the server for."""
 SOURCE_TIMEOUT_S = 1
+WITH_SQL, AS_REPLICA = "database", "true"
+"""The two kinds of login for replication. pg_hba.conf admits them with different lines."""
 
 
 def _names(names: Iterable[str]) -> str:
@@ -118,7 +119,7 @@ class Queries:
             return self._server.query(script, timeout_s=timeout_s)
         except NoConnection as refusal:
             try:
-                return output_of(self._server.psql(script, None, as_replica=True), timeout_s).strip()
+                return output_of(self._server.psql(script, None, WITH_SQL), timeout_s).strip()
             except NoConnection:
                 raise refusal from None
 
@@ -140,23 +141,32 @@ class Queries:
         self._ask(sql, FOREVER_S)
 
     def position(self, node: str | None = None) -> Position:
-        return _position(self._server.psql(POSITION, node, as_replica=True), ANSWER_TIMEOUT_S)
+        return _position(output_of(self._server.psql(POSITION, node, WITH_SQL), ANSWER_TIMEOUT_S))
 
     def positions(self, nodes: Iterable[str], source: str = "") -> Answers:
         """Ask the nodes' servers at the same time, each through a new login.
 
         The silence of `source` is neither awaited nor an error. If that primary has just failed, a failover is waiting.
         """
-        answers = Answers({}, {})
-        asked = {node: self._server.psql(POSITION, node, as_replica=True) for node in nodes}
+        outputs, errors = self._ask_all(POSITION, WITH_SQL, nodes, source)
+        return Answers({node: _position(output) for node, output in outputs.items()}, errors)
+
+    def refusals(self, nodes: Iterable[str], source: str = "") -> dict[str, str]:
+        """Log in to the nodes' servers as a replica does, and return the errors. `source` is as for `positions`."""
+        return self._ask_all("IDENTIFY_SYSTEM", AS_REPLICA, nodes, source)[1]
+
+    def _ask_all(
+        self, script: str, replication: str, nodes: Iterable[str], source: str
+    ) -> tuple[dict[str, str], dict[str, str]]:
+        outputs, errors = {}, {}
+        asked = {node: self._server.psql(script, node, replication) for node in nodes}
         for node in sorted(asked, key=lambda each: each != source):
             try:
-                timeout_s = SOURCE_TIMEOUT_S if node == source else ANSWER_TIMEOUT_S
-                answers.positions[node] = _position(asked[node], timeout_s)
+                outputs[node] = output_of(asked[node], SOURCE_TIMEOUT_S if node == source else ANSWER_TIMEOUT_S)
             except Error as error:
                 if not (node == source and isinstance(error, NoAnswer)):
-                    answers.errors[node] = error.text
-        return answers
+                    errors[node] = error.text
+        return outputs, errors
 
     def checkpoint(self, timeout_s: float = FOREVER_S, node: str | None = None) -> None:
         if node is None:
@@ -176,8 +186,8 @@ class Queries:
         return int(self._ask(PROMOTE, FOREVER_S).split()[-1], 16)
 
 
-def _position(psql: subprocess.Popen[str], timeout_s: float) -> Position:
-    first, _, history = output_of(psql, timeout_s).partition("\n")
+def _position(output: str) -> Position:
+    first, _, history = output.partition("\n")
     system, timeline, lsn, replayed, in_recovery, approved, has_replayed, unreached, slot, slots = first.split("|")
     return Position(
         system=system,

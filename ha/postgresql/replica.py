@@ -289,17 +289,20 @@ class Replica:
         # The source of a replica that awaited a promotion may never have become the primary.
         is_following = source and (source not in survey.answers or survey.answers[source].is_primary)
         primary = source if is_following else primary_of(survey.answers)
-        self._server.configure(**{UNREACHED: " ".join(sorted(survey.errors.keys() - {primary}))})
+        # Without a primary, the test of the logins would only delay the election.
+        refusals = self._queries.refusals(sorted(survey.answers.keys() - {cluster.node}), source) if primary else {}
+        errors = survey.errors | refusals
+        self._server.configure(**{UNREACHED: " ".join(sorted(errors.keys() - {primary}))})
         if not primary:
             return self._apply_for_promotion(survey)
         if primary != source:
             self._follow(primary, survey.answers[primary], may_rewind=may_rewind)
             if (streaming := self._await_stream()) is None:
-                return self._rate_without_stream(primary)
+                return self._rate_without_stream(primary, refusals.get(primary))
             state = streaming
             self._record_streaming(state)
             survey.answers[cluster.node] = self._queries.position()
-        unreceived_bytes = state.unreceived_bytes or 0
+        survey, unreceived_bytes = survey._replace(errors=errors), state.unreceived_bytes or 0
         return rate_follower(cluster.node, primary, survey, cluster.nodes, cluster.sole_copies(), unreceived_bytes)
 
     def _await_stream(self) -> State | None:
@@ -309,9 +312,10 @@ class Replica:
         state = self._queries.state()
         return state if state.is_streaming else None
 
-    def _rate_without_stream(self, primary: str) -> Rating:
+    def _rate_without_stream(self, primary: str, refusal: str | None) -> Rating:
         self._wal.open_archive(SEGMENTS, RESTORE_LIMIT_S)  # The primary may have removed the WAL that the server lacks.
-        reason = f"the replica receives no WAL: it cannot follow {primary}: see {self._server.log}; {COPY}"
+        cause = refusal or f"see {self._server.log}; {COPY}"
+        reason = f"the replica receives no WAL: it cannot follow {primary}: {cause}"
         can_be_promoted = self._server.phase() != STARTING and self.has_streamed()
         return Rating(Score.BEHIND if can_be_promoted else None, reason)
 

@@ -315,9 +315,9 @@ class Server:
             "connect_timeout=2 keepalives_idle=5 keepalives_interval=1 tcp_user_timeout=10000"
         )
 
-    def psql(self, script: str, node: str | None, *, as_replica: bool = False) -> subprocess.Popen[str]:
-        """Start a script on a node's server, or on the local one. `as_replica` allows the commands of replication."""
-        connection = self.connection(node) + (" replication=database" if as_replica else "")
+    def psql(self, script: str, node: str | None, replication: str = "false") -> subprocess.Popen[str]:
+        """Start a script on a node's server, or on the local one. `replication` is libpq's parameter."""
+        connection = f"{self.connection(node)} replication={replication}"
         return self._spawn("psql", "-XqAtw", "-v", "ON_ERROR_STOP=1", connection, script=script)
 
     def query(self, script: str, node: str | None = None, timeout_s: float = FOREVER_S) -> str:
