@@ -90,16 +90,18 @@ def replicas_needing_primary(cluster: Cluster) -> Iterator[tuple[Resource, Node]
 
 def _current_entry(history: Element) -> Element | None:
     """Return the worst degraded result of the monitors that run, or until one has a result, of the latest operation."""
-    entries = [
-        each
-        for each in history.iterchildren("lrm_rsc_op")
-        if not each.get("id", "").endswith(LAST_FAILURE) and integer(each.get("op-status")) != Execution.PENDING
-    ]
+    entries = list(filter(_is_result, history.iterchildren("lrm_rsc_op")))
     latest = max((_call_id(each) for each in entries if each.get("interval") == "0"), default=0)
     current = [each for each in entries if _call_id(each) >= latest]
     monitors = [each for each in current if each.get("interval") != "0"]
     degraded = filter(is_degraded, monitors or current)
     return max(degraded, key=lambda each: each.get("exit-reason", "").startswith(UNAVAILABLE), default=None)
+
+
+def _is_result(entry: Element) -> bool:
+    """Return False for the copy of a failure, for a pending operation, and for a rehearsal's notification."""
+    is_pending = integer(entry.get("op-status")) == Execution.PENDING
+    return not (entry.get("id", "").endswith(LAST_FAILURE) or is_pending or entry.get("operation") == "notify")
 
 
 def _call_id(entry: Element) -> int:

@@ -14,14 +14,14 @@ from ha.pe.core.graph.causes import causes_of
 from ha.pe.core.placement.node_scores import NODE_STATE, SYMMETRIC_DEFAULT
 from ha.pe.core.placement.required_links import stranded
 from ha.pe.core.status.failcounts import fail_count
-from ha.pe.degradations import promotion_obstacles
+from ha.pe.degradations import degradations, promotion_obstacles
 from ha.pe.explain.recorded_run import GROUP_MEMBERS, Judgement, planned_nodes, present, reaches, subject
 from ha.pe.model.action import OPTIONAL, PSEUDO, RUNNABLE
 from ha.pe.model.cluster import Node, Resource
 from ha.pe.model.node import available
 from ha.pe.model.reasons import Term, counting
 from ha.pe.model.roles import Role
-from ha.pe.view import primitives, reason_of
+from ha.pe.view import is_degraded, primitives, reason_of
 
 _RULES = {
     NODE_STATE: "the node is down, leaving, or a container",
@@ -252,8 +252,9 @@ def constraint_named(judged: Judgement, id: str) -> tuple[str, str] | None:
 def _failures(resource: Resource, node: Node) -> Iterator[str]:
     ids = {instance.id for instance in primitives([resource])}
     for failure in resource.cluster.failed:
-        if failure.node is node and failure.resource_id in ids:
+        if failure.node is node and failure.resource_id in ids and not is_degraded(failure.element):
             yield f"{failure.element.get('operation')} of {failure.resource_id} failed: {reason_of(failure)}"
+    yield from (each.text for each in degradations(resource.cluster) if each.node is node and each.instance.id in ids)
     for instance in primitives([resource]):
         count = fail_count(node, instance)[0]
         if count:

@@ -10,7 +10,7 @@ LONELY = "cannot take over: the server on n3 does not answer"
 
 def database(folder, agent="PostgreSQL", preferred=None):
     """Return a cluster whose primary of `db` is on n1, with `web`. The promoted role may prefer a further node."""
-    db = {**DATABASE, "promotable": {"failure-timeout": "10min"}, "monitor": "10s"}
+    db = {**DATABASE, "promotable": {"failure-timeout": "10min", "notify": True}, "monitor": "10s"}
     more = [{"location": {"resource": "db", "node": preferred, "role": "Promoted", "score": 50}}] * bool(preferred)
     constraints = [*REPLICATED["constraints"], *more]
     cluster = Idle(folder, NODES, resources={**REPLICATED["resources"], "db": db}, constraints=constraints)

@@ -72,6 +72,12 @@ def test_explain_quotes_only_a_reason_that_goes_with_a_negative_score(short_path
     assert "unpromoted on n2" in note and note.endswith(f"Its agent reports: {LONELY}")
 
 
+def test_explain_calls_a_degraded_result_no_failure(short_path):
+    cluster = report(database(short_path), "n1", "unavailable: the disk is full")
+    (verdict,) = explain_cib(cluster.cib.text(), "db", "n1", NOW_S).nodes
+    assert verdict.failures == ("db is unavailable on n1: the disk is full",)
+
+
 @pytest.mark.parametrize("target", ["n2", None])
 def test_a_switchover_goes_to_a_replica_that_only_lacks_others(short_path, target):
     with running_node(short_path / "node", lonely_replica(short_path).cib.text()) as node:
