@@ -40,7 +40,7 @@ def reader(cluster: Cluster, **changes: str) -> Reader:
     return Reader(cluster.nodes, partial(cluster.run, timeout_s=5 * TIMEOUT_S), {}, replaced | changes)
 
 
-def prepare(cluster: Cluster, *, used: bool = False) -> None:
+def prepare(cluster: Cluster, *, used: bool = True) -> None:
     """Set up the replicas of a used database, or else of the one that the first node has, which is usually new."""
     if used:
         source, *others = (cluster[name] for name in cluster.nodes)

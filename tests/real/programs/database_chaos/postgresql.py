@@ -24,6 +24,8 @@ RESOURCE, PORT = "postgresql", 5432
 PID_FILE, LOG_FILES = f"{DATA}/postmaster.pid", "/var/log/postgresql/postgresql-15-main.log"
 LOG_NOISE = " client@"
 HANGING_MONITOR_S = MONITOR_S + 30
+STALL_S = 35
+"""After this time, the agent reports a replay that does not advance."""
 FEWEST_NODES_FOR_FAILOVER = 2
 AS_OWNER = "setpriv --reuid=postgres --regid=postgres --init-groups"
 PSQL = f"{AS_OWNER} {recipe.PROGRAMS}/psql -XAtq -v ON_ERROR_STOP=1 -d postgres"
@@ -45,7 +47,7 @@ ROLE = "ha_replication"
 
 def prepare(site: Site) -> None:
     cluster = site.cluster
-    recipe.prepare(cluster, used=True)
+    recipe.prepare(cluster)
     for node in site.nodes:
         cluster[node].write(f"{SETTINGS}/conf.d/small-wal.conf", SMALL_WAL)
     cluster["n1"].write("/root/database.yaml", recipe.configuration(" ".join(site.nodes)))
@@ -95,7 +97,7 @@ def kill_backend(trouble: Trouble) -> None:
 
 
 def freeze_backend(trouble: Trouble) -> None:
-    _signal_backend(trouble, signal.SIGSTOP, HANGING_MONITOR_S)
+    _signal_backend(trouble, signal.SIGSTOP, STALL_S + 2 * MONITOR_S)
 
 
 # Actions --------------------------------------------------------------------------------------------------------------
