@@ -118,10 +118,11 @@ def raise_setting(trouble: Trouble) -> None:
 def lower_setting(trouble: Trouble) -> None:
     site = trouble.site
     _change_max_connections(trouble, -10)
-    with ending(trouble, partial(trouble.ha, f"resource manage {RESOURCE}")):
-        trouble.ha(f"resource unmanage {RESOURCE}")
+    with ending(trouble, partial(trouble.ha, f"resource set {RESOURCE}-clone --unset-meta maintenance")):
+        trouble.ha(f"resource set {RESOURCE}-clone --meta maintenance=true")
         site.run(site.primary(), "pg_ctlcluster --skip-systemctl-redirect 15 main restart")
-    trouble.allow(MONITOR_S)
+    for node in site.replicas():
+        trouble.ha(f"resource restart {RESOURCE} {node}")
 
 
 def change_password(trouble: Trouble) -> None:
@@ -129,8 +130,8 @@ def change_password(trouble: Trouble) -> None:
 
     def change() -> None:
         try:
-            trouble.sql(site.primary(), f"ALTER ROLE {ROLE} PASSWORD '{password}'")
             site.run_on_all(f"echo '*:*:*:{ROLE}:{password}' >{SETTINGS}/heartbeat.pgpass")
+            trouble.sql(site.primary(), f"ALTER ROLE {ROLE} PASSWORD '{password}'")
         finally:
             trouble.allow(MONITOR_S)
 
