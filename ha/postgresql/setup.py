@@ -182,7 +182,7 @@ class _FirstSetup:
         server = self._server
         if not server.pid():
             server.start()
-        if not runs_as_primary(server):
+        if server.query("SELECT pg_is_in_recovery()") == "t":
             raise Error("this node's server is still in recovery", "let it finish, or promote it")
         source = inventory.describe_source(server, self._own)
         _report(self._own, examine_source(source, inventory.missing_libraries(server, source), len(self._nodes)))
