@@ -275,6 +275,7 @@ def move(root: Root, name: str, node: str | None = None, *, lifetime: str | None
     """Move a resource to `node`, or else away from its node, until `clear` or for `lifetime` (such as "1h").
 
     Of a promotable resource the promoted role moves. A move that the cluster would not carry out is refused (113).
+    If a database's only replica can take over just in a switchover, a move without `node` also prefers that replica.
     """
     proposer = Proposer(root)
     editor = proposer.editor
