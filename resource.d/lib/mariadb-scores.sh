@@ -6,31 +6,41 @@
 #   1000       the primary
 #   100, 10    a replica that could take over; 10 if it is slow to apply transactions
 #   -1         a sound replica that could not take over, because another one is missing or broken
+#   -2         the same, because it cannot log in to another one. It could not follow that one either
 #   -INFINITY  a replica that is broken, catches up, or may lack confirmed writes
+#   -1000000   the same to the cluster: a server whose start is not complete, and which no election may count
 #
 # shellcheck shell=dash  # for `local`
 # shellcheck disable=SC2034,SC2154  # The agent, its libraries and the cluster set variables for each other.
 # shellcheck disable=SC2086  # Lists and records are strings of words, and are split on purpose.
 
-PRIMARY_SCORE=1000
+PRIMARY_SCORE=1000 CUT_OFF_SCORE=-2 STARTING_SCORE=-1000000
 SLOW_REPLICA_S=10
+# A monitor waits no longer for the primary, because a failover waits for the monitor.
+PRIMARY_ANSWERS_S=0.3
 score_name=master-${instance%%:*}
 tools=${HA_SBIN_DIR:-/usr/sbin}
+NEWLINE='
+'
 
-# Sets `own_score`, `peers` for the other running servers, `promoted` for the one that is known as the primary, and
-# `unfit` for those that are missing or broken.
+# Sets `own_score`, `peers` for the other running servers, `promoted` for the one that is known as the primary,
+# `unfit` for those that are missing or broken, and `cut_off` for those that cannot log in to another.
 read_scores() {
 	local scores each score
 	# With this variable, Pacemaker 2.1.5 ignores --all.
 	scores=$(unset OCF_RESKEY_CRM_meta_on_node && "$tools/attrd_updater" --name "$score_name" --query --all 2>/dev/null)
-	own_score='' peers='' promoted='' unfit='' servers=0
+	own_score='' peers='' promoted='' unfit='' cut_off='' servers=0
 	for each in $OCF_RESKEY_node_list; do
 		servers=$((servers + 1)) score=''
 		case $scores in *"host=\"$each\" value=\""*) score=${scores#*"host=\"$each\" value=\""} ;; esac
 		score=${score%%\"*}
 		[ "$each" = "$node" ] && own_score=$score && continue
-		[ -z "$score" ] || peers="$peers $each"
-		case $score in "$PRIMARY_SCORE") promoted=$each ;; '' | -INFINITY) unfit="$unfit $each" ;; esac
+		case $score in '' | "$STARTING_SCORE") ;; *) peers="$peers $each" ;; esac
+		case $score in
+		"$PRIMARY_SCORE") promoted=$each ;;
+		"$CUT_OFF_SCORE") cut_off="$cut_off $each" ;;
+		'' | -INFINITY | "$STARTING_SCORE") unfit="$unfit $each" ;;
+		esac
 	done
 }
 
@@ -50,19 +60,10 @@ set_score() {
 	own_score=$1
 }
 
-rate_sound_replica() {
-	if [ -n "$unfit" ]; then
-		set_score -1
-	elif [ "$behind_s" != NULL ] && [ "$behind_s" -gt $SLOW_REPLICA_S ]; then
-		set_score 10
-	else
-		set_score 100
-	fi
-}
-
+# Set the score $1, and report the reason $2.
 degraded() {
-	set_score -INFINITY
-	reason "$1"
+	set_score "$1"
+	reason "$2"
 	return $OCF_DEGRADED
 }
 
@@ -72,48 +73,178 @@ why_incomplete() {
 		is_among "$each" "$answered" || missing="$missing $each"
 	done
 	if [ -n "$missing" ]; then
-		echo "cannot be promoted: confirmed writes may be only on a server that does not answer:$missing"
+		echo "cannot be promoted: confirmed writes may be only on a server that does not answer:$missing${refused:+; $refused}"
 	else
 		echo "cannot be promoted: this server has transactions that conflict with those of the others"
 	fi
 }
 
-# Connect this node's replica to the primary if necessary, and rate it.
+# Succeed if this node's replica, which was inspected last, has had work for SLOW_REPLICA_S and applied none of it.
+is_stalled() {
+	local now
+	! is_drained || return
+	IFS=. read -r now _ </proc/uptime
+	if recall applied && [ "${noted#* }" = "$applied" ]; then
+		[ $((now - ${noted%% *})) -ge $SLOW_REPLICA_S ]
+	else
+		note applied "$now $applied"
+		return 1
+	fi
+}
+
+# Find out why this node's server cannot be promoted, whatever the others have.
+find_handicap() {
+	if [ -n "$root_refusal" ]; then
+		problem=$(why_no_root)
+	elif is_disk_full; then
+		problem="the disk of $full is full"
+	else
+		return 1
+	fi
+}
+
+why_no_root() {
+	echo "the agent cannot log in as root: $root_refusal; let root log in through unix_socket again"
+}
+
+# Find a replica among the lines $1 of state_of that could not work with this node's, whose server_id is $2.
+find_useless_peer() {
+	local line
+	while read -r line && [ -n "$line" ]; do
+		if ! load "$line"; then
+			problem=$(why_no_login "$server")
+		elif [ "$granted" = 0 ]; then
+			problem="on $server, the account $OCF_RESKEY_replication_user lacks REPLICATION SLAVE or REPLICATION SLAVE ADMIN"
+		elif [ "$server_id" = "$2" ]; then
+			problem="$server has the same server_id"
+		else
+			continue
+		fi
+		return 0
+	done <<END
+$1
+END
+	return 1
+}
+
+# Rate this node's replica, which was inspected last, by a rehearsal of the election without the primary on node $1.
+rate_sound_replica() {
+	local own="$loaded" each answers others of_primary score=100 lacks='could not take over'
+	if find_handicap; then
+		degraded -INFINITY "$lacks: $problem"
+		return
+	elif is_stalled; then
+		degraded -INFINITY "$lacks: it has applied nothing for $SLOW_REPLICA_S s; see SHOW PROCESSLIST on $node"
+		return
+	fi
+	[ "$behind_s" = NULL ] || [ "$behind_s" -le $SLOW_REPLICA_S ] || score=10
+	answers=$(for each in $peers; do
+		[ "$each" = "$1" ] && sql_timeout_s=$PRIMARY_ANSWERS_S || sql_timeout_s=3
+		state_of "$each" &
+	done)
+	others='' of_primary="$1 failed"
+	while read -r each; do
+		case $each in '') ;; "$1 "*) of_primary=$each ;; *) others="$others$each$NEWLINE" ;; esac
+	done <<END
+$answers
+END
+	if find_useless_peer "$others" "$server_id"; then
+		degraded $CUT_OFF_SCORE "$lacks: $problem"
+		return
+	fi
+	tally "$own$NEWLINE$others"
+	for each in $unfit $cut_off; do
+		[ "$each" != "$1" ] || continue
+		degraded -1 "$lacks: a failover needs the server on $each too, which is not ready"
+		return
+	done
+	# If another replica has been promoted meanwhile, the next monitor has the facts.
+	[ -n "$primary" ] || complete_server "$node" "$servers" $surveyed >/dev/null || {
+		degraded -1 "$lacks: another replica may lack confirmed writes, or has conflicting ones"
+		return
+	}
+	set_score $score
+	find_lesser_problem "$own" "$of_primary" || return $OCF_SUCCESS
+	reason "$problem"
+	return $OCF_DEGRADED
+}
+
+# $1 is the line of state_of for this node's replica, and $2 that for the primary. A silent primary may just be lost.
+find_lesser_problem() {
+	if load "$2"; then
+		[ "$granted" = 1 ] || { find_useless_peer "$2" && return; }
+		[ "$scheduler" = ON ] && rarely find_scheduler_off 0 && return
+	elif [ -n "$refusal" ]; then
+		problem=$(why_no_login "$server")
+		return
+	fi
+	load "$1"
+	find_weak_server
+}
+
+# Connect this node's replica, which was inspected last, to the primary if necessary, and rate it.
 tend_replica() {
 	if [ "$source" = "$promoted" ] && is_replicating && [ "$marked" = 0 ]; then
-		rate_sound_replica
-		return $OCF_SUCCESS
+		rate_sound_replica "$promoted"
+		return
 	fi
 	survey
-	inspect "$node" || return $OCF_ERR_GENERIC
+	inspect "$node" || {
+		report_silence
+		return
+	}
 	[ -n "$primary" ] || {
 		rate_without_primary
 		return
 	}
-	if [ "$source" != "$primary" ] || { ! is_stuck && { [ "$receiving" = No ] || [ "$applying" = No ]; }; }; then
+	if [ "$source" != "$primary" ] || needs_new_connection; then
 		follow "$node" "$primary"
 	fi
 	if unmark_when_caught_up "$node" "$primary_position"; then
-		rate_sound_replica
+		inspect "$node" || {
+			report_silence
+			return
+		}
+		rate_sound_replica "$primary"
+	elif find_invalid_password || find_handicap; then
+		degraded -INFINITY "could not take over: $problem"
 	elif is_stuck; then
 		[ "$apply_error" = 0 ] && apply_error=$receive_error
-		degraded "replication has stopped with error $apply_error; to replace the data, run on $node: ha-mariadb copy"
+		degraded -INFINITY "replication has stopped with error $apply_error; to replace the data, run on $node: ha-mariadb copy"
 	elif is_replicating; then
-		set_score -INFINITY
+		degraded -INFINITY "could not take over: it is still catching up with $primary"
 	else
-		degraded "replication cannot connect to $primary (error $receive_error); see $OCF_RESKEY_log"
+		degraded -INFINITY "replication cannot connect to $primary (error $receive_error); see $OCF_RESKEY_log"
 	fi
+}
+
+# With error 1045, the server still uses a former password.
+needs_new_connection() {
+	! is_stuck && { [ "$receiving" = No ] || [ "$applying" = No ] || [ "$receive_error" = 1045 ]; }
+}
+
+# Sets `best` to the server from which this node's would catch up.
+is_complete() {
+	best=$(complete_server "$node" "$servers" $surveyed)
 }
 
 is_promotable() {
 	read_scores
 	survey
-	complete_server "$node" "$servers" $surveyed >/dev/null || { sleep 0.5 && false; }
+	is_complete || { sleep 0.5 && false; }
 }
 
 rate_without_primary() {
+	local best score=100
+	if find_handicap; then
+		degraded -INFINITY "cannot be promoted: $problem"
+		return
+	fi
+	! is_stalled || score=10
 	if [ -n "$promoted" ] && ! is_among "$promoted" "$answered"; then
-		degraded "cannot log in to the primary on $promoted; check its port $OCF_RESKEY_replication_port and the password"
+		# The primary may be lost, and then the score must allow the failover.
+		if ! is_complete; then score=-INFINITY; elif [ "$best" != "$node" ]; then score=10; fi
+		degraded $score "cannot log in to the primary on $promoted; check its port $OCF_RESKEY_replication_port and the password"
 		return
 	fi
 	# While the I/O thread runs, this keeps the relay log.
@@ -122,8 +253,8 @@ rate_without_primary() {
 	fi
 	# The other servers may be starting too.
 	if await 3 is_promotable; then
-		set_score 100
+		set_score $score
 	else
-		degraded "$(why_incomplete)"
+		degraded -INFINITY "$(why_incomplete)"
 	fi
 }

@@ -6,11 +6,13 @@
 # shellcheck disable=SC2086  # Lists and records are strings of words, and are split on purpose.
 
 FOREVER_MS=1000000000000
+MAX_PASSWORD_BYTES=96
+TABLE_FULL='Too many connections'
 # True from the server's start, and from the loss of unapplied transactions, until it has caught up with a primary.
 # The other nodes must be able to read that mark. This variable serves, because it has no effect with GTIDs.
 MAY_HAVE_LOST=rpl_semi_sync_slave_delay_master
 SETTINGS="--read-only --skip-slave-start --log-slave-updates --gtid-strict-mode --slave-net-timeout=10 \
---sync-binlog=1 --sync-master-info=1 --innodb-flush-log-at-trx-commit=1 --$MAY_HAVE_LOST \
+--sync-binlog=1 --sync-master-info=1 --innodb-flush-log-at-trx-commit=1 --$MAY_HAVE_LOST --event-scheduler=OFF \
 --rpl-semi-sync-master-enabled=OFF --rpl-semi-sync-master-timeout=$FOREVER_MS --rpl-semi-sync-master-wait-no-slave \
 --rpl-semi-sync-master-wait-point=AFTER_SYNC --rpl-semi-sync-slave-enabled --rpl-semi-sync-slave-kill-conn-timeout=1"
 
@@ -28,17 +30,32 @@ await() {
 }
 
 # Run the statements $2 on the server of node $1. The password appears on no command line.
+# While this node's server refuses root, the account for replication can still read its state and connect it.
 sql() {
 	local login="--socket=$OCF_RESKEY_socket --user=root" password=''
-	if [ "$1" != "$node" ]; then
+	if [ "$1" != "$node" ] || [ -n "$root_refusal" ]; then
 		login="--protocol=tcp --host=$1 --port=$OCF_RESKEY_replication_port --user=$OCF_RESKEY_replication_user"
 		login="$login --connect-timeout=2" password=$OCF_RESKEY_replication_passwd
 	fi
-	MYSQL_PWD=$password timeout 10 "$OCF_RESKEY_client_binary" --no-defaults $login --batch \
-		--delimiter=// --skip-print-query-on-error <<END
+	MYSQL_PWD=$password timeout "$sql_timeout_s" "$OCF_RESKEY_client_binary" --no-defaults $login --batch --unbuffered \
+		--default-character-set=utf8mb4 --binary-mode --delimiter=// --skip-print-query-on-error <<END
 SET sql_mode = ''//
 $2
 END
+}
+sql_timeout_s=10 root_refusal=''
+
+# Set `refusal` and succeed if the client's message $1 shows that a server has refused the login, and so is alive.
+# The client's own errors have numbers from 2000, and the error of a statement names its line.
+is_refusal() {
+	refusal=''
+	case $1 in
+	*"$TABLE_FULL"*) refusal=$TABLE_FULL ;;
+	'ERROR 1053 '* | 'ERROR '????' ('?????') at line '*) ;;
+	'ERROR '[134]???[\ :]*) refusal=${1#*: } ;;
+	'ERROR 2002 '*'cannot be verified: '*) refusal=${1#*verified: * - } ;;
+	esac
+	[ -n "$refusal" ]
 }
 
 kill_threads() {
@@ -50,33 +67,65 @@ kill_threads() {
 # killed first, the signal of STOP SLAVE interrupts that attempt.
 STOP_RECEIVING="$(kill_threads "command = 'Slave_IO'" 'DO SLEEP(0.01);') STOP SLAVE IO_THREAD;"
 
-# Print the state of the server of node $1 as one line, after the statements $2. Fail if it does not answer.
+# Print the state of the server of node $1 as one line, between the statements $2 and $3. If it does not answer, print
+# NAME failed MESSAGE, and fail.
 state_of() {
-	sql "$1" "$2 SHOW SLAVE STATUS; SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_master_clients';
+	sql "$1" "$2 SHOW SLAVE STATUS; SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_master_%'; SHOW GRANTS;
 		SELECT NOT @@read_only AS writable, @@$MAY_HAVE_LOST AS marked, @@gtid_current_pos AS applied,
 		@@gtid_binlog_state AS logged, @@log_bin AND @@log_slave_updates AND @@rpl_semi_sync_slave_enabled
 		AND @@rpl_semi_sync_master_timeout >= $FOREVER_MS AND @@rpl_semi_sync_master_wait_no_slave
-		AND (@@read_only OR @@rpl_semi_sync_master_enabled) AS safe" | awk -F '\t' -v line="$1" '
-		NR % 2 { split($0, names); next }
-		{ for (i = 1; i <= NF; i++) values[names[i]] = $i }
+		AND (@@read_only OR @@rpl_semi_sync_master_enabled) AS safe, @@event_scheduler AS scheduler, @@server_id AS id,
+		@@sync_binlog = 1 AND @@innodb_flush_log_at_trx_commit IN (1, 3) AS durable, @@log_bin_basename AS log;
+		$3" 2>&1 | awk -F '\t' -v line="$1" '
+		/^(ERROR|timeout:) / { error = $0; print >"/dev/stderr"; next }
+		/^GRANT .* ON \*\.\* / {
+			if (/ALL PRIVILEGES|REPLICATION SLAVE(,| ON)/) may_read = 1
+			if (/ALL PRIVILEGES|SUPER|REPLICATION SLAVE ADMIN/) may_connect = 1
+		}
+		/^Rpl_semi_sync_master_/ { values[substr($1, 22)] = $2; next }
+		/^(Slave_IO_State|writable|unpublished)\t/ { columns = split($0, names); next }
+		NF == columns { for (i = 1; i <= NF; i++) values[names[i]] = $i; columns = 0 }
 		END {
-			if (!("safe" in values)) exit 1
-			count = split("writable safe marked applied logged Value Master_Host Slave_IO_Running Slave_SQL_Running " \
-				"Gtid_IO_Pos Last_IO_Errno Last_SQL_Errno Seconds_Behind_Master", wanted, " ")
+			if (!("safe" in values)) { print line, "failed", error; exit 1 }
+			values["granted"] = may_read && may_connect
+			for (name in values) if (name ~ /^Replicate_(Wild_)?(Do|Ignore)_(DB|Table)$/ && values[name] != "") filtered = 1
+			values["filtered"] = filtered + 0
+			values["unpublished"] += 0
+			values["undecided"] += 0
+			count = split("writable safe marked applied logged clients Master_Host Slave_IO_Running Slave_SQL_Running " \
+				"Gtid_IO_Pos Last_IO_Errno Last_SQL_Errno Seconds_Behind_Master wait_sessions yes_tx scheduler id " \
+				"durable filtered granted unpublished undecided log", wanted, " ")
 			for (i = 1; i <= count; i++) line = line " " (values[wanted[i]] == "" ? "-" : values[wanted[i]])
 			print line
 		}'
 }
 
-# Set the variables that describe a server, from a line of state_of.
+# Set the variables that describe a server, from the line $1 of state_of, and `loaded` to that line. If the server has
+# not answered, set only `server`, `failure` and `refusal`, and fail.
 load() {
-	server=$1 writable=$2 safe=$3 marked=$4 applied=$5 logged=$6 replicas=$7 source=$8 receiving=$9
-	applying=${10} received=${11} receive_error=${12} apply_error=${13} behind_s=${14}
+	server=${1%% *} failure='' refusal=''
+	case $1 in "$server failed"*)
+		failure=${1#"$server failed"}
+		failure=${failure# }
+		is_refusal "$failure"
+		return 1
+		;;
+	esac
+	loaded=$1
+	read -r server writable safe marked applied logged replicas source receiving applying received receive_error \
+		apply_error behind_s waiting confirmed scheduler server_id durable filtered granted unpublished undecided \
+		binary_log <<END
+$1
+END
 }
 
 inspect() {
-	local line
-	line=$(state_of "$@") && load $line
+	load "$(state_of "$@")"
+}
+
+# Describe why the server of node $1, which was inspected last, has not answered.
+why_no_login() {
+	echo "cannot log in to the server on $1 as $OCF_RESKEY_replication_user: ${refusal:-it does not answer}"
 }
 
 is_drained() {
@@ -92,31 +141,48 @@ is_stuck() {
 	[ "$source" != - ] && { [ "$receive_error" = 1236 ] || [ "$apply_error" != 0 ]; }
 }
 
-# Ask all running servers at once, after the statements $1. Sets `answered`, `surveyed` for complete_server, and for a
-# server that takes writes `primary` and `primary_position`.
+# Ask all running servers at once, after the statements $1. Sets the variables of `tally`.
 survey() {
-	local each line lost_from position
+	local each
 	forget_lost_nodes
-	answered='' surveyed='' primary=''
+	tally "$(for each in $node $peers; do state_of "$each" "$1" & done)"
+}
+
+# Read the lines $1 of state_of. Sets `answered`, `surveyed` for complete_server, `refused` to why a server has refused
+# the login, and for a server that takes writes `primary` and `primary_position`.
+tally() {
+	local line lost_from position
+	answered='' surveyed='' refused='' primary=''
 	while read -r line && [ -n "$line" ]; do
-		load $line
+		load "$line" || {
+			[ -z "$refusal" ] || refused=$(why_no_login "$server")
+			continue
+		}
 		lost_from=- position=$applied
 		[ "$marked" = 0 ] || lost_from=$source
 		if [ "$applying" = Yes ]; then position=$applied,$received; else is_drained || lost_from=$source; fi
 		answered="$answered $server" surveyed="$surveyed $server/$lost_from/$position/$position,$logged"
 		[ "$writable" = 0 ] || primary=$server primary_position=$applied
 	done <<END
-$(for each in $node $peers; do state_of "$each" "$1" & done)
+$1
 END
+}
+
+# The server would refuse a longer password, with a message that shows it.
+find_invalid_password() {
+	[ "$(printf %s "$OCF_RESKEY_replication_passwd" | wc -c)" -gt $MAX_PASSWORD_BYTES ] || return
+	problem="invalid replication_passwd: MariaDB replicates only with a password of at most $MAX_PASSWORD_BYTES bytes"
 }
 
 # Make the server of node $1 replicate from node $2. That discards its relay log.
 follow() {
 	local password
-	inspect "$1" "$STOP_RECEIVING" || return
+	! find_invalid_password && inspect "$1" "$STOP_RECEIVING" || return
 	is_drained || marked=1
-	password=$(printf %s "$OCF_RESKEY_replication_passwd" | sed "s/[\\\\']/\\\\&/g")
-	sql "$1" "SET GLOBAL $MAY_HAVE_LOST = $marked; STOP SLAVE;
+	password=$(printf %s "$OCF_RESKEY_replication_passwd" | LC_ALL=C sed "s/[\\\\']/\\\\&/g")
+	# The server's own character set leaves the password's bytes as they are, even those that it lacks.
+	sql "$1" "SET NAMES utf8mb3//
+		SET GLOBAL $MAY_HAVE_LOST = $marked; STOP SLAVE;
 		CHANGE MASTER TO MASTER_HOST = '$2', MASTER_PORT = $OCF_RESKEY_replication_port, MASTER_CONNECT_RETRY = 1,
 		MASTER_USER = '$OCF_RESKEY_replication_user', MASTER_PASSWORD = '$password', MASTER_USE_GTID = current_pos;
 		START SLAVE"
@@ -141,15 +207,4 @@ has_applied_or_stopped() {
 apply() {
 	holds "$applied,$logged" "$2" || await "$1" has_applied_or_stopped "$2"
 	holds "$applied,$logged" "$2"
-}
-
-# Sets `server_pid`. After a crash, the pid may belong to another program.
-is_running() {
-	local name
-	{ read -r server_pid <"$OCF_RESKEY_pid" && read -r name <"/proc/$server_pid/comm"; } 2>/dev/null &&
-		{ is_among "$name" 'mariadbd mysqld' || [ "$name" = "$(printf %.15s "${OCF_RESKEY_binary##*/}")" ]; }
-}
-
-is_gone() {
-	! is_running
 }

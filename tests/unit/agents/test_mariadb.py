@@ -80,6 +80,7 @@ def test_a_stale_primary_is_not_promoted_for_its_higher_number() -> None:
     [
         ({"node_list": "n1"}, 6, "at least two nodes"),
         ({"replication_passwd": ""}, 6, "a password"),
+        ({"replication_passwd": "ü" * 48 + "x"}, 2, "at most 96 bytes"),
         ({"node_list": "n1 n2' n3"}, 6, "invalid node_list"),
         ({"node_list": "n1 n2 n1"}, 6, "names n1 twice"),
         ({"replication_user": "a b"}, 6, "replication_user"),

@@ -1,0 +1,144 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What the MariaDB agent reports and does when servers refuse its login, are silent, or could not take over."""
+
+from __future__ import annotations
+
+import contextlib
+import signal
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from tests.unit.agents.fake_mariadb import DENIED, FULL, SILENT, Servers, answer
+
+PROMOTED, DEGRADED, DEGRADED_PROMOTED = 8, 190, 191
+
+
+@pytest.fixture
+def servers(tmp_path: Path) -> Iterator[Servers]:
+    with contextlib.closing(Servers(tmp_path)) as servers:
+        yield servers
+
+
+REPLICAS = {
+    "healthy": ({}, {}, "100", ""),
+    "the primary is lost": ({"n1": SILENT}, {}, "100", ""),
+    "the primary's connection has ended": (
+        {"n1": SILENT, "n2": answer(2, Slave_IO_Running="Connecting")}, {}, "100", "cannot log in to the primary",
+    ),
+    "the primary refuses": ({"n1": DENIED}, {}, "100", "on n1 as replication: Access denied"),
+    "slow": ({"n2": answer(2, Seconds_Behind_Master=11)}, {}, "10", ""),
+    "filters": ({"n2": answer(2, Replicate_Do_DB="shop")}, {}, "100", "replicate_*"),
+    "no sync": ({"n2": answer(2, durable=0)}, {}, "100", "sync_binlog"),
+    "the other is stopped": ({}, {"n3": ""}, "-1", "needs the server on n3"),
+    "the other is in its crash recovery": ({}, {"n3": "-1000000"}, "-1", "needs the server on n3"),
+    "the other cannot log in": ({}, {"n3": "-2"}, "-1", "needs the server on n3"),
+    "the other has crashed": ({"n3": answer(3, marked=1)}, {}, "-1", "may lack confirmed writes"),
+    "the other refuses": ({"n3": DENIED}, {}, "-2", "on n3 as replication: Access denied"),
+    "the other is full": ({"n3": FULL}, {}, "-2", "Too many connections"),
+    "the other is silent": ({"n3": SILENT}, {}, "-2", "does not answer"),
+    "a privilege is revoked": ({"n3": answer(3, grants="REPLICATION SLAVE ADMIN")}, {}, "-2", "lacks REPLICATION"),
+    "equal ids": ({"n3": answer(2)}, {}, "-2", "same server_id"),
+    "root is refused": ({"root": DENIED}, {}, "-INFINITY", "as root: Access denied"),
+    "it catches up": (
+        {"n1": answer(1, writable=1, applied="0-1-99"), "n2": answer(2, marked=1)}, {}, "-INFINITY", "catching up",
+    ),
+}  # fmt: skip
+
+
+@pytest.mark.parametrize(("answers", "scores", "score", "reason"), REPLICAS.values(), ids=REPLICAS)
+def test_a_replica_has_a_positive_score_only_if_it_could_take_over(
+    servers: Servers, answers: dict[str, str], scores: dict[str, str], score: str, reason: str
+) -> None:
+    servers.set_answers(**answers)
+    servers.set_scores(**scores)
+    assert (servers.agent("monitor"), servers.score()) == (DEGRADED if reason else 0, score)
+    assert reason in servers.agent.reason
+
+
+def test_a_replica_that_applies_nothing_could_not_take_over(servers: Servers) -> None:
+    servers.set_answers(n2=answer(2, Gtid_IO_Pos="0-1-12"))
+    assert servers.agent("monitor") == 0
+    (note,) = servers.folder.glob("n2/*.applied")
+    pid, since, position = note.read_text().split()
+    note.write_text(f"{pid} {int(since) - 10} {position}\n")
+    assert (servers.agent("monitor"), servers.score()) == (DEGRADED, "-INFINITY")
+    assert "applied nothing" in servers.agent.reason
+    servers.set_answers(n2=answer(2, Gtid_IO_Pos="0-1-12", applied="0-1-10"))
+    assert (servers.agent("monitor"), servers.score()) == (0, "100")
+
+
+@pytest.mark.parametrize("refusal", [DENIED, FULL])
+def test_a_server_that_refuses_all_logins_keeps_its_last_role(servers: Servers, refusal: str) -> None:
+    assert servers.agent("monitor") == 0
+    servers.set_answers(n2=refusal)
+    assert (servers.agent("monitor"), servers.score()) == (DEGRADED, "-INFINITY")
+    assert refusal.partition(": ")[2] in servers.agent.reason
+
+    servers.make_n2_the_primary()
+    assert servers.agent("monitor") == PROMOTED
+    servers.set_answers(n2=refusal)
+    assert (servers.agent("monitor"), servers.score()) == (DEGRADED_PROMOTED, "1000")
+    assert servers.process.poll() is None
+
+
+def test_an_unknown_role_never_counts_as_demoted(servers: Servers) -> None:
+    servers.set_answers(n2=DENIED)
+    servers.agent.environment["OCF_RESKEY_CRM_meta_interval"] = "0"
+    assert servers.agent("monitor") == DEGRADED_PROMOTED
+    assert servers.agent("demote") == 1
+    assert "Access denied" in servers.agent.reason
+    assert servers.process.poll() is None
+
+
+def test_a_server_that_refuses_the_login_does_not_count_in_an_election(servers: Servers) -> None:
+    servers.set_answers(n1=SILENT, n3=DENIED)
+    assert servers.agent("promote") == 1
+    assert "Access denied" in servers.agent.reason
+    assert "read_only = OFF" not in servers.statements
+
+
+def test_a_promotion_withdraws_the_score_of_a_replica_that_has_not_caught_up(servers: Servers) -> None:
+    servers.set_answers(n1=answer(1), n3=answer(3, marked=1, applied="0-1-5", logged="0-1-5", Gtid_IO_Pos="0-1-5"))
+    assert servers.agent("promote") == 0
+    assert "read_only = OFF" in servers.statements
+    assert (servers.score("n1"), servers.score("n3")) == ("-1", "-1")
+
+
+@pytest.mark.parametrize("state", [{"clients": 0}, {"waiting": 1}], ids=str)
+def test_a_primary_whose_commits_wait_is_unavailable(servers: Servers, state: dict[str, int]) -> None:
+    servers.make_n2_the_primary()
+    servers.set_answers(n2=answer(2, writable=1, **state))
+    assert servers.agent("monitor") == DEGRADED_PROMOTED
+    assert servers.agent.reason.startswith("unavailable: no replica")
+
+
+def test_two_servers_are_never_well(servers: Servers) -> None:
+    servers.make_n2_the_primary()
+    servers.agent.environment["OCF_RESKEY_node_list"] = "n1 n2"
+    assert servers.agent("monitor") == DEGRADED_PROMOTED
+    assert "only two servers" in servers.agent.reason
+
+
+def test_a_replaced_program_is_reported(servers: Servers) -> None:
+    servers.program.unlink()
+    assert (servers.agent("monitor"), servers.score()) == (DEGRADED, "100")
+    assert "old version" in servers.agent.reason
+
+
+@pytest.mark.parametrize(("was_replica", "ended_by"), [(True, signal.SIGTERM), (False, signal.SIGKILL)])
+def test_only_a_known_replica_is_shut_down_without_a_login(servers: Servers, was_replica: bool, ended_by: int) -> None:
+    """The shutdown of a primary would confirm the commits that wait for a replica."""
+    if was_replica:
+        assert servers.agent("monitor") == 0
+    servers.set_answers(n2=DENIED)
+    assert servers.agent("stop") == 0
+    assert servers.process.poll() == -ended_by
+
+
+def test_a_stop_kills_a_server_that_freezes_after_its_last_answer(servers: Servers) -> None:
+    servers.process.send_signal(signal.SIGSTOP)
+    servers.agent.environment["OCF_RESKEY_CRM_meta_timeout"] = "3000"
+    assert servers.agent("stop") == 0
+    assert servers.process.poll() == -signal.SIGKILL
