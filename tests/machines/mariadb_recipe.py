@@ -22,6 +22,15 @@ FILES = {"my.cnf": ">/etc/mysql/mariadb.conf.d/90-cluster.cnf", "sql": ">account
 ACCOUNT = f"""CREATE DATABASE shop; USE shop; {TABLE};
 CREATE USER client@'%' IDENTIFIED BY 'secret'; GRANT SELECT, INSERT ON shop.* TO client@'%'"""
 CAN_TAKE_OVER = "100"
+EXISTING, EVENTS = "An existing database", "Scheduled events"
+OWN_SETTINGS_FILE = "/etc/mysql/mariadb.conf.d/60-office.cnf"
+OWN_SETTINGS = "[mysqld]\nlog_bin=binlog\nevent_scheduler=ON\n"
+TICK_S = 2
+OWN_DATA = f"""CREATE DATABASE office; USE office;
+CREATE TABLE staff (name VARCHAR(20) PRIMARY KEY); INSERT INTO staff VALUES ('Ada'), ('Grace');
+CREATE TABLE ticks (id INT AUTO_INCREMENT PRIMARY KEY, server INT);
+CREATE EVENT tick ON SCHEDULE EVERY {TICK_S} SECOND DO INSERT INTO ticks (server) VALUES (@@server_id);
+ALTER USER root@localhost IDENTIFIED VIA unix_socket OR mysql_native_password USING PASSWORD('earlier')"""
 
 
 def servers() -> Image:
@@ -39,8 +48,17 @@ def reader(cluster: Cluster, changes: dict[str, str] | None = None) -> Reader:
     return Reader(cluster.nodes, partial(cluster.run, timeout_s=5 * TIMEOUT_S), FILES, replaced | (changes or {}))
 
 
-def prepare(cluster: Cluster) -> None:
-    reader(cluster).follow(between("Prepare the servers", "Add MariaDB to the cluster"))
+def prepare(cluster: Cluster, *, is_used: bool = True) -> None:
+    """Prepare the servers. In a used database, the first node has data, an event and a password for root already."""
+    steps = between("Prepare the servers", "Add MariaDB to the cluster")
+    if is_used:
+        for name in cluster.nodes:
+            cluster[name].write(OWN_SETTINGS_FILE, OWN_SETTINGS)
+        cluster.run("n1", "systemctl restart mariadb")
+        query(cluster, "n1", OWN_DATA)
+        *before, copy = between(EXISTING, EVENTS)
+        steps = [*before, *steps, copy]
+    reader(cluster).follow(steps)
 
 
 def configuration() -> str:

@@ -4,6 +4,8 @@
 from __future__ import annotations
 
 import contextlib
+import json
+import shlex
 from collections.abc import Iterator
 
 import pytest
@@ -13,20 +15,22 @@ from tests.lab.hosts import now, wait_until
 from tests.lab.machines import images
 from tests.lab.writing_client import WritingClient, writing
 from tests.machines import mariadb_recipe as recipe
-from tests.machines.cluster import TIMEOUT_S, Cluster
+from tests.machines.cluster import INSTALL, TIMEOUT_S, Cluster, deliver_package
 from tests.machines.logins import forbid_root_login
 from tests.machines.mariadb_recipe import await_healthy, between, primaries, query
 from tests.machines.recipes import await_no_warning, holders, in_use, text_in_release
 from tests.machines.witness import logged_events
 from tests.real.support.false_alarms import assert_no_false_alarm
 
-# The gate loses a primary whose replicas differ in tests/peers/manual/test_databases.py.
-pytestmark = pytest.mark.release
+# The gate has the first story, and loses a primary whose replicas differ in tests/peers/manual/test_databases.py.
+release = pytest.mark.release
 
 WRITE_EVERY_S = 0.25
 ADD, CONNECT = "Add MariaDB to the cluster", "Connect the clients"
 SWITCH, RETURN = "Switch over to another node", "When a node returns"
 LOSSES, SETTINGS = "What can be lost, and what safety costs", "Settings"
+TUNING, PASSWORDS = "Raise or lower a setting", "Passwords"
+BACKUP, UPGRADE = "Backup and restore", "Upgrade MariaDB"
 EARLIER_SETTINGS = """log_slave_updates=on
 gtid_strict_mode=on
 rpl_semi_sync_master_enabled=on
@@ -55,7 +59,7 @@ def losing_no_write(cluster: Cluster) -> Iterator[WritingClient]:
         yield client
     assert not client.lost()
     await_healthy(cluster)
-    checksums = "CHECKSUM TABLE shop.numbers"
+    checksums = "CHECKSUM TABLE shop.numbers, office.ticks"
     wait_until(lambda: len({query(cluster, name, checksums) for name in cluster.nodes}) == 1, TIMEOUT_S, every=1)
 
 
@@ -130,6 +134,47 @@ def promotions(cluster: Cluster) -> int:
     return sum(isinstance(event, OperationFinished) and event.operation == "promote" for event in events)
 
 
+def await_event_on(cluster: Cluster, primary: str) -> None:
+    """Wait until the database's event has run on this node, and assert that no other server would run it."""
+    last = query(cluster, primary, "SELECT COALESCE(MAX(id), 0) FROM office.ticks")
+    newer = f"SELECT DISTINCT server FROM office.ticks WHERE id > {last}"
+    servers = wait_until(lambda: query(cluster, primary, newer), TIMEOUT_S, every=0.5, what="a run of the event")
+    assert servers == str(cluster[primary].number)
+    others = [each.name for each in cluster.machines.on() if each.name != primary]
+    assert {query(cluster, name, "SELECT @@event_scheduler") for name in others} == {"OFF"}
+
+
+def move(cluster: Cluster, node: str) -> None:
+    cluster.run(node, " && ".join(recipe.SWITCHOVER).format(node=node))
+    assert await_healthy(cluster) == node
+
+
+def server_pids(cluster: Cluster) -> list[str]:
+    return cluster.run_on_all("cat /run/mysqld/mysqld.pid")
+
+
+def test_a_used_database_survives_a_switchover_and_a_power_cut() -> None:
+    with database() as cluster, losing_no_write(cluster) as client:
+        first, second, _ = roles(cluster)
+        query(
+            cluster, first, "CREATE EVENT office.purge ON SCHEDULE EVERY 1 SECOND DISABLE DO DELETE FROM office.staff"
+        )
+        await_no_warning(cluster)
+        await_event_on(cluster, first)
+
+        move(cluster, second)
+        await_event_on(cluster, second)
+
+        lose(cluster, second)
+        client.await_writes()
+        (third,) = primaries(cluster)
+        await_event_on(cluster, third)
+        await_problem(cluster, third, f"a failover needs the server on {second} too")
+        power_on(cluster, second)
+        assert query(cluster, third, "SELECT COUNT(*) FROM office.staff") == "2"
+
+
+@release
 def test_a_switchover_a_power_cut_and_a_roll() -> None:
     with database() as cluster, losing_no_write(cluster) as client:
         switchover, roll = between(SWITCH, RETURN)
@@ -137,6 +182,8 @@ def test_a_switchover_a_power_cut_and_a_roll() -> None:
         await_no_warning(cluster)
         assert_no_false_alarm(cluster["n1"])
         assert not cluster.status("n1")["unchecked"]
+        servers = json.loads(cluster.run("n1", "ha-mariadb status --output-as json"))["servers"]
+        assert sorted(each["role"] for each in servers) == ["primary", "replica", "replica"]
 
         with client.waiting("switchover"), client.measuring("switchover"):
             recipe.reader(cluster, {"mariadb n2": f"mariadb {second}"}).follow([switchover])
@@ -163,6 +210,7 @@ def test_a_switchover_a_power_cut_and_a_roll() -> None:
         print(f"waiting requests were released after {client.releases_s} s")
 
 
+@release
 def test_replication_is_cut_before_the_primary_is_lost() -> None:
     with database() as cluster, losing_no_write(cluster) as client:
         # The successor lacks writes, the other replica has not applied them, and the last commits have reached neither.
@@ -212,6 +260,7 @@ def test_replication_is_cut_before_the_primary_is_lost() -> None:
         cluster.run(primary, f"ha node online {primary}")
 
 
+@release
 def test_no_server_is_promoted_that_may_lack_a_write() -> None:
     with database() as cluster:
         with losing_no_write(cluster) as client:
@@ -262,6 +311,7 @@ def test_no_server_is_promoted_that_may_lack_a_write() -> None:
             power_on(cluster, primary)
 
 
+@release
 def test_a_broken_replica_is_reported_and_copied_again() -> None:
     with database() as cluster, losing_no_write(cluster) as client:
         forbid_root_login(cluster.machines)
@@ -289,6 +339,166 @@ def test_a_broken_replica_is_reported_and_copied_again() -> None:
         await_problem(cluster, primary, "the server could lose writes")
 
 
+@release
+def test_refused_logins_and_a_full_server_stop_nothing() -> None:
+    with database() as cluster, losing_no_write(cluster) as client:
+        primary, replica, _ = roles(cluster)
+        before = server_pids(cluster)
+        query(cluster, primary, "ALTER USER root@localhost IDENTIFIED BY 'only'")
+        await_problem(cluster, primary, f"on {primary}: the agent cannot log in as root")
+        await_problem(cluster, primary, f"on {replica}: could not take over: the agent cannot log in as root")
+        cluster.run(primary, "ha resource cleanup mariadb")
+        client.await_writes()
+        repair = {'mariadb -e "': 'mariadb -ponly -e "SET sql_log_bin = 0; '}
+        for name in cluster.nodes:
+            recipe.reader(cluster, repair).follow(between(PASSWORDS, BACKUP)[:1], on=name)
+        await_no_warning(cluster)
+
+        query(cluster, primary, "SET GLOBAL max_connections = 10")
+        hold = "systemd-run --quiet --collect --unit hold-$n --property Restart=always --property StartLimitBurst=0"
+        cluster.run(primary, f"for n in $(seq 11); do {hold} mariadb -e 'DO SLEEP(3600)'; done")
+        await_problem(cluster, primary, f"on {primary}: the agent cannot log in: Too many connections")
+        cluster.run(primary, "systemctl stop 'hold-*'")
+        reset = "SET GLOBAL max_connections = DEFAULT; SELECT 1"
+        wait_until(lambda: query(cluster, primary, reset, check=False), TIMEOUT_S, every=1, what="a free connection")
+        await_no_warning(cluster)
+
+        query(cluster, primary, "REVOKE REPLICATION SLAVE ON *.* FROM replication")
+        await_problem(cluster, primary, "could not take over: on n")
+        query(cluster, primary, "GRANT REPLICATION SLAVE ON *.* TO replication")
+        await_no_warning(cluster)
+        assert server_pids(cluster) == before
+
+
+@release
+def test_a_long_recovery_a_frozen_server_and_a_full_disk() -> None:
+    with database() as cluster, losing_no_write(cluster) as client:
+        # The restarted server opens only when somebody has written to this pipe.
+        crashed = await_healthy(cluster)
+        gate = "/etc/mysql/mariadb.conf.d/99-gate.cnf"
+        cluster[crashed].write(gate, "[mysqld]\ninit_file=/run/gate\n")
+        cluster.run(crashed, f"mkfifo /run/gate; {KILL_SERVER}")
+        client.await_writes()
+        await_problem(cluster, crashed, "still in its crash recovery")
+        cluster.run(crashed, f"rm {gate}; echo 'DO 1;' >/run/gate")
+        frozen = await_healthy(cluster)
+        assert frozen != crashed
+
+        cluster.run(frozen, KILL_SERVER.replace("-KILL", "-STOP"))
+        client.await_writes()
+        _, small, _ = roles(cluster)
+
+        cluster.run(small, f"ha resource cleanup mariadb && ha node standby {small}")
+        cluster.run(small, "cd /var/lib && mv mysql large && mkdir mysql && mount -t tmpfs -o size=200M small mysql")
+        cluster.run(small, f"cp -a /var/lib/large/. /var/lib/mysql && ha node online {small}")
+        await_healthy(cluster)
+        move(cluster, small)
+        before = server_pids(cluster)
+        cluster.run(small, "! cat /dev/zero >/var/lib/mysql/ballast")
+        await_problem(cluster, small, f"unavailable on {small}: the disk of /var/lib/mysql")
+        cluster.run(small, "rm /var/lib/mysql/ballast")
+        client.await_writes()
+        await_no_warning(cluster)
+        assert server_pids(cluster) == before
+
+
+@release
+def test_the_routine_of_an_administrator() -> None:
+    with database() as cluster:
+        with losing_no_write(cluster) as client:
+            primary, replica, _ = roles(cluster)
+            before = server_pids(cluster)
+            password = "Grüße 😀 '\"\\ //;"
+            literal = "'" + password.replace("\\", "\\\\").replace("'", "''") + "'"
+            typed = {
+                "'new-secret'": literal.replace("\\", "\\\\").replace('"', '\\"'),
+                "value new-secret": f"value {shlex.quote(password)}",
+                "mariadb -e": "mariadb --default-character-set=utf8mb4 -e",
+            }
+            recipe.reader(cluster, typed).follow(between(PASSWORDS, BACKUP), on=primary)
+            query(cluster, primary, "KILL USER replication")
+            client.await_writes()
+            await_no_warning(cluster)
+            assert server_pids(cluster) == before
+
+            query(cluster, primary, "CREATE TABLE office.notes (n INT) ENGINE=MyISAM")
+            await_problem(cluster, primary, "such as office.notes")
+            query(cluster, primary, "ALTER TABLE office.notes ENGINE=InnoDB")
+            await_no_warning(cluster)
+
+            for value in ("300", "100"):
+                recipe.reader(cluster, {"=300": f"={value}"}).follow(between(TUNING, recipe.EXISTING))
+                assert {query(cluster, name, "SELECT @@max_connections") for name in cluster.nodes} == {value}
+
+            cluster.run_on_all("cd /usr/sbin && cp -a mariadbd new && mv new mariadbd")
+            await_problem(cluster, primary, "still runs its old version")
+            recipe.reader(cluster).follow(between(UPGRADE, ""))
+            await_no_warning(cluster)
+            await_event_on(cluster, await_healthy(cluster))
+
+        primary, replica, _ = roles(cluster)
+        backup, restore = between(BACKUP, UPGRADE)
+        recipe.reader(cluster).follow([backup], on=replica)
+        moment = query(cluster, primary, "INSERT INTO office.staff VALUES ('Edsger'); SELECT NOW() + INTERVAL 1 SECOND")
+        wait_until(lambda: query(cluster, primary, "SELECT NOW()") > moment, TIMEOUT_S, every=0.5)
+        query(cluster, primary, "DROP TABLE office.staff")
+        recipe.reader(cluster, {"2027-01-04 12:00:00": moment}).follow([restore], on=replica)
+        for name in set(cluster.nodes) - {replica}:
+            copy = between(recipe.EXISTING, recipe.EVENTS)[-1:]
+            recipe.reader(cluster, {"ssh n1": f"ssh {replica}"}).follow(copy, on=name)
+        cluster.run(replica, "ha resource start mariadb")
+        primary = await_healthy(cluster)
+        assert query(cluster, primary, "SELECT COUNT(*) FROM office.staff") == "3"
+        await_event_on(cluster, primary)
+        await_no_warning(cluster)
+
+
+@release
+def test_two_nodes_lose_no_write_and_are_never_called_well() -> None:
+    with in_use(images.with_product(recipe.servers()), 2) as cluster:
+        cluster.switch.boots_machines = False
+        recipe.prepare(cluster)
+        cluster["n1"].write("/root/mariadb.yaml", recipe.configuration().replace("n1 n2 n3", "n1 n2"))
+        cluster.run("n1", "ha apply --merge mariadb.yaml")
+        recipe.finish(cluster)
+        with losing_no_write(cluster) as client:
+            first, second = roles(cluster)
+            await_problem(cluster, first, "with only two servers")
+            move(cluster, second)
+            client.await_writes()
+            lose(cluster, second)
+            await_problem(cluster, first, f"unavailable on {first}: no replica is connected")
+            assert not client.lost()
+            power_on(cluster, second)
+
+
+@release
+def test_a_cluster_of_release_0_4_is_upgraded_by_a_roll() -> None:
+    """That release lets an event run on every server that has it enabled, so the event comes after the cluster."""
+    with in_use(images.with_product(recipe.servers(), "0.4.0")) as cluster:
+        recipe.prepare(cluster, is_used=False)
+        for machine in cluster.machines:
+            machine.write(recipe.OWN_SETTINGS_FILE, recipe.OWN_SETTINGS)
+            deliver_package(machine)
+        cluster["n1"].write("/root/mariadb.yaml", text_in_release("0.4.0", "docs/examples/mariadb.yaml"))
+        cluster.run("n1", "ha apply --merge mariadb.yaml")
+        recipe.finish(cluster)
+        primary, successor, _ = roles(cluster)
+        query(cluster, primary, recipe.OWN_DATA)
+        with losing_no_write(cluster) as client:
+            before = server_pids(cluster)
+            with client.measuring("upgrade"):
+                install = shlex.quote(f"cd /root && {INSTALL}")
+                cluster.run("n1", f"ha cluster roll --in-place -- {install}", 10 * TIMEOUT_S)
+            await_no_warning(cluster)
+            assert server_pids(cluster) == before
+            await_event_on(cluster, primary)
+            move(cluster, successor)
+            await_event_on(cluster, successor)
+            await_no_warning(cluster)
+
+
+@release
 def test_the_example_of_release_0_3_works_and_moves_to_the_new_one_as_the_changelog_says() -> None:
     changes = {"read_only=on": f"read_only=on\n{EARLIER_SETTINGS}", "GRANT ": f"GRANT {EARLIER_ACCOUNT}"}
     with in_use(images.with_product(recipe.servers())) as cluster:
