@@ -20,7 +20,7 @@ from ha.postgresql.server import NoConnection, Server
 from ha.postgresql.stopping import STOPPING
 from ha.postgresql.wal import Wal
 
-GRACE_S = 25
+GRACE_S = 15
 """How long a replica may be without a primary before its monitor reports that. A failover must not count."""
 WITHOUT_WAL = "without WAL"
 
@@ -102,13 +102,14 @@ class Monitor:
         if state.is_paused and (limits := self._server.control().higher_limits(state.limits)):
             self._replica.set_score(None)
             raise NeedsRestart(f"the replay needs a restart with the primary's higher {' and '.join(limits)}")
-        without_wal_s = self._memory.record(WITHOUT_WAL, not state.is_streaming)
-        is_candidate = self._replica.could_be_chosen()
-        if not state.is_streaming and not without_wal_s and is_candidate:
+        was_without_wal = self._memory.get(WITHOUT_WAL)
+        self._memory.record(WITHOUT_WAL, not state.is_streaming)
+        if not state.is_streaming and not was_without_wal and self._replica.could_be_chosen():
             return  # The primary may just have failed, and a search for it would delay the promotion.
         host = self._server.examine_host()
         rating = self._replica.join(may_rewind=False, obstacle=host.unwritable or host.mistake)
-        if rating.reason and not (rating.lacks_primary and without_wal_s < GRACE_S):
+        unchanged_s = self._memory.record("lacks primary", rating.lacks_primary)
+        if rating.reason and not (rating.lacks_primary and unchanged_s < GRACE_S):
             yield rating.reason
         found, own = self._queries.health(), self._queries.position()
         stalled_s = self._memory.record("replayed", own.replayed_lsn if own.replayed_lsn < own.lsn else None)
