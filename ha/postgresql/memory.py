@@ -15,6 +15,8 @@ Value = int | bool | None
 class Memory:
     def __init__(self, file: Path, clock: Clock) -> None:
         self._file, self._clock = file, clock
+        self.has_failed = False
+        """True once a value could not be stored. The next action will take it for a new one again."""
         self._entries: dict[str, tuple[Value, float]] = {}
         try:
             self._entries = json.loads(file.read_text()) if file.exists() else {}
@@ -32,6 +34,7 @@ class Memory:
         try:
             self._file.write_text(json.dumps(self._entries))
         except OSError as error:
+            self.has_failed = True
             print(f"cannot write {self._file}: {error}", file=sys.stderr)
         return 0
 

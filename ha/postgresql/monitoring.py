@@ -102,14 +102,15 @@ class Monitor:
         if state.is_paused and (limits := self._server.control().higher_limits(state.limits)):
             self._replica.set_score(None)
             raise NeedsRestart(f"the replay needs a restart with the primary's higher {' and '.join(limits)}")
-        was_without_wal = self._memory.get(WITHOUT_WAL)
+        has_just_lost_wal = not state.is_streaming and not self._memory.get(WITHOUT_WAL)
         self._memory.record(WITHOUT_WAL, not state.is_streaming)
-        if not state.is_streaming and not was_without_wal and self._replica.could_be_chosen():
+        if has_just_lost_wal and self._replica.could_be_chosen() and not self._memory.has_failed:
             return  # The primary may just have failed, and a search for it would delay the promotion.
         host = self._server.examine_host()
         rating = self._replica.join(may_rewind=False, obstacle=host.unwritable or host.mistake)
         unchanged_s = self._memory.record("lacks primary", rating.lacks_primary)
-        if rating.reason and not (rating.lacks_primary and unchanged_s < GRACE_S):
+        may_be_failover = rating.lacks_primary and unchanged_s < GRACE_S and not self._memory.has_failed
+        if rating.reason and not may_be_failover:
             yield rating.reason
         found, own = self._queries.health(), self._queries.position()
         stalled_s = self._memory.record("replayed", own.replayed_lsn if own.replayed_lsn < own.lsn else None)

@@ -150,8 +150,25 @@ def most_advanced(node: str, answers: Mapping[str, Position], nodes: Set[str], s
     missing = sorted(nodes - voters.keys())
     if len(missing) > 1 and node not in sole_copies:
         raise Error(f"the last writes may be only on {' and '.join(missing)}, whose servers do not answer")
+    if not missing and (outvoted := _on_abandoned_branch(voters, sole_copies)):
+        if node == outvoted:
+            raise Error("the server has a timeline that no other has followed")
+        del voters[outvoted]
     best = max(voters, key=lambda name: (voters[name].rank, name == node))
     for name, each in voters.items():
         if voters[best].end_of(each) is None:
             raise Error(f"{best} and {name} have timelines from different promotions, and either may be the later one")
     return best
+
+
+def _on_abandoned_branch(answers: Mapping[str, Position], sole_copies: Set[str]) -> str | None:
+    """Return the node whose promotion no server has followed, if all the others have followed a different one.
+
+    Its timeline is on one disk, so it has acknowledged no write there, unless it is marked.
+    """
+    for node, branch in answers.items():
+        others = [each for name, each in answers.items() if name != node]
+        is_apart = all(each.end_of(branch) is None and branch.end_of(each) is None for each in others)
+        if is_apart and len(others) > 1 and node not in sole_copies:
+            return node
+    return None

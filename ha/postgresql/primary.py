@@ -13,9 +13,9 @@ from ha.postgresql.health import Sender, State
 from ha.postgresql.positions import Position, most_advanced
 from ha.postgresql.queries import Queries
 from ha.postgresql.replica import Replica
-from ha.postgresql.server import Server
+from ha.postgresql.server import NoAnswer, Server
 from ha.postgresql.settings import CONFIRMERS, SOURCE, Settings, waits_for_replica
-from ha.postgresql.timelines import Timelines, stray_error
+from ha.postgresql.timelines import Timelines, history_name, stray_error
 from ha.postgresql.wal import HISTORIES, Wal
 
 STALL_TIMEOUT_S = 10
@@ -61,7 +61,8 @@ class Primary:
         if len(answers) == 1:
             self.commit_alone()
         self._timelines.sign_next(own.timeline)
-        self._wal.open_archive(HISTORIES, HISTORY_LIMIT_S)
+        # PostgreSQL would prefer the archive's copy of the signed file, which lacks the signature.
+        self._wal.open_archive(HISTORIES, HISTORY_LIMIT_S, withheld=history_name(own.timeline))
         try:
             self._timelines.approve(self._queries.promote())
         finally:
@@ -161,7 +162,12 @@ class Primary:
             return
         if self._await_replica(lambda each: each.state == "streaming", timeout_s):
             server.configure(synchronous_standby_names=cluster.synchronous_names)
-            if self._is_replicated():
+            try:
+                is_replicated = self._is_replicated()
+            except NoAnswer as error:  # The checkpoint goes on, so that of the next monitor is shorter.
+                print(f"the server stays marked as the sole copy: {error}", file=sys.stderr)
+                return
+            if is_replicated:
                 cluster.unmark_sole_copy(cluster.node)
                 return
         server.configure(synchronous_standby_names="")
@@ -171,7 +177,7 @@ class Primary:
         if not self._await_replica(lambda each: each.confirms, STALL_TIMEOUT_S / 2):
             return False
         # The checkpointer is the process that makes commits wait. It reloads its settings before a checkpoint.
-        self._queries.checkpoint()
+        self._queries.checkpoint(STALL_TIMEOUT_S)
         lsn = self._queries.flushed_lsn()
         return self._await_replica(lambda each: each.flushed_lsn >= lsn, STALL_TIMEOUT_S / 2)
 

@@ -12,6 +12,7 @@ import sys
 from collections.abc import Callable, Set
 from typing import Protocol
 
+from ha.lib.errors import Error
 from ha.postgresql.clock import Clock
 from ha.postgresql.control import Control
 
@@ -71,10 +72,13 @@ def _shut_down_cleanly(server: Stoppable, limit_s: float, is_received: Callable[
         return "the server does not react to its shutdown"
     if wait(0.5):  # The usual case needs no look at the control file.
         return ""
-    if not wait(limit_s, lambda: server.control().has_shutdown_checkpoint):
-        return f"the server has not shut down within {limit_s:.0f} s"
-    if wait(ARCHIVER_S):
-        return ""
-    checkpoint_lsn = server.control().checkpoint_lsn
+    try:
+        if not wait(limit_s, lambda: server.control().has_shutdown_checkpoint):
+            return f"the server has not shut down within {limit_s:.0f} s"
+        if wait(ARCHIVER_S):
+            return ""
+        checkpoint_lsn = server.control().checkpoint_lsn
+    except (Error, OSError) as error:
+        return "" if wait(limit_s) else f"the server has not shut down, and its control file cannot be read ({error})"
     wait(SENDERS_S, lambda: is_received(checkpoint_lsn))
     return "the server has written its shutdown checkpoint, and waits for its archiver or a WAL sender"

@@ -2,8 +2,8 @@
 """Records which timelines are the cluster's own, and finds the servers that are on another one.
 
 A new timeline's history file begins as a copy of its parent's. So the last comment in the parent's file labels the next
-promotion, whoever makes it. With a restore_command, PostgreSQL copies the archive's file instead, which lacks that
-comment. The agent then names the timeline in a setting of its own, which other nodes can ask the server for.
+promotion, whoever makes it. A timeline can also be the cluster's without that label, such as one from before the
+set-up. The agent then names it in a setting of its own, which other nodes can ask the server for.
 """
 
 from __future__ import annotations
@@ -21,6 +21,10 @@ from ha.postgresql.server import Server
 
 STRAY = "was promoted or restored outside the cluster"
 RECOVERING = "has not replayed its own WAL yet"
+
+
+def history_name(timeline: int) -> str:
+    return f"{timeline:08X}.history"
 
 
 def stray_error() -> Error:
@@ -88,4 +92,4 @@ class Timelines:
             self._server.write(file, f"{text}\n{comment}\n")
 
     def _history_file(self, timeline: int) -> Path:
-        return self._server.data / f"pg_wal/{timeline:08X}.history"
+        return self._server.data / "pg_wal" / history_name(timeline)

@@ -18,15 +18,16 @@ from ha.postgresql.server import Server
 ALL_FILES, SEGMENTS, HISTORIES = "*", "*[0-9A-F]", "*.history"
 """Shell patterns for the names of WAL files."""
 RESTORE_SCRIPT = """# Heartbeat's agent lets the server call its restore_command while this file exists.
-case $1 in {pattern}) ;; *) exit 1 ;; esac
+case $1 in {withheld}) exit 1 ;; {pattern}) ;; *) exit 1 ;; esac
 command=$(printf %s {command} | sed "s|%%|\\x01|g; s|%f|$1|g; s|%p|$2|g; s|%r|$3|g; s|\\x01|%|g")
 timeout --kill-after=1 {limit_s} sh -c "$command" || exit 1
 """
 
 
-def restore_script(command: str, pattern: str, limit_s: int) -> str:
-    """Return a script that runs a restore_command with a time limit, for the files that match the pattern."""
-    return RESTORE_SCRIPT.format(pattern=pattern, command=shlex.quote(command), limit_s=limit_s)
+def restore_script(command: str, pattern: str, limit_s: int, withheld: str = "") -> str:
+    """Return a script that runs a restore_command with a time limit, for the files that match, except `withheld`."""
+    quoted = {"command": shlex.quote(command), "withheld": shlex.quote(withheld)}
+    return RESTORE_SCRIPT.format(pattern=pattern, limit_s=limit_s, **quoted)
 
 
 class Wal:
@@ -61,11 +62,11 @@ class Wal:
 
     # The archive -----------------------------------------------------------------------------------------------------
 
-    def open_archive(self, pattern: str, limit_s: int) -> None:
+    def open_archive(self, pattern: str, limit_s: int, withheld: str = "") -> None:
         """Let the server fetch these files with its restore_command. A failure is only logged, as the archive's is."""
         try:
             if command := self._server.configured("restore_command"):
-                self._server.write(self._server.restore_script, restore_script(command, pattern, limit_s))
+                self._server.write(self._server.restore_script, restore_script(command, pattern, limit_s, withheld))
         except (Error, OSError) as error:
             print(f"the server cannot use its restore_command: {error}", file=sys.stderr)
 

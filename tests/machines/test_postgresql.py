@@ -36,11 +36,13 @@ EARLIER_FILES = {"postgresql.conf": f">{SETTINGS}/conf.d/replication.conf", "pg_
 
 
 @contextlib.contextmanager
-def database(count: int = 3, release: str = images.CURRENT) -> Iterator[tuple[Cluster, WritingClient]]:
+def database(
+    count: int = 3, release: str = images.CURRENT, *, used: bool = True
+) -> Iterator[tuple[Cluster, WritingClient]]:
     with in_use(images.with_product(recipe.servers(), release), count) as cluster:
         forbid_root_login(cluster.machines)
         cluster.run_on_all("rm ~admin/.bashrc")  # The page shows the output of the setup without a login script.
-        recipe.prepare(cluster)
+        recipe.prepare(cluster, used=used)
         if count == 3:
             recipe.reader(cluster).follow(between(ADD, CONNECT))
         else:
@@ -247,7 +249,7 @@ def test_double_faults_delay_the_promotion_and_lose_nothing() -> None:
 
 @pytest.mark.release  # The gate has a replica that returns by itself.
 def test_a_replica_that_cannot_follow_is_reported_and_repaired() -> None:
-    with database() as (cluster, client):
+    with database(used=False) as (cluster, client):
         primary = await_healthy(cluster)
         stale, other = others(cluster, primary)
         cut_replication(cluster, primary, stale)
@@ -334,7 +336,7 @@ def test_the_example_of_release_0_3_moves_to_the_new_one_as_the_changelog_says(t
 
 @pytest.mark.release  # The gate has a weak synchronous_commit, and a promotion by hand while the cluster runs.
 def test_a_database_of_release_0_4_is_upgraded_and_survives_its_administrator() -> None:
-    with database(release="0.4.0") as (cluster, client):
+    with database(release="0.4.0", used=False) as (cluster, client):
         for name in cluster.nodes:
             deliver_package(cluster[name])
             cluster.run(name, INSTALL, 3 * TIMEOUT_S)
@@ -411,7 +413,7 @@ def test_a_pair_with_an_earlier_timeline_promotes_neither_a_new_copy_nor_a_stray
             assert "include_dir" in cluster.run("n1", "! ha-postgresql setup n2")
             assert "n1" in primaries(cluster)
             cluster.run(name, INCLUDE_FOLDER)
-        recipe.prepare(cluster)
+        recipe.prepare(cluster, used=False)
 
         cluster.run("n1", f"echo \"synchronous_standby_names = ''\" >{SETTINGS}/conf.d/zzz.conf")
         cluster["n1"].write("/root/pair.yaml", recipe.configuration("n1 n2"))
@@ -420,12 +422,12 @@ def test_a_pair_with_an_earlier_timeline_promotes_neither_a_new_copy_nor_a_stray
         await_problem(cluster, "n1", "has never streamed")
         assert primaries(cluster) == []
 
-        # With its parent's history file in an archive, the agent's own timeline gets no signature.
+        # The archive's copy of the parent's history file must not replace the signed one.
         cluster.run("n1", f"mkdir /srv/wal && grep -v '^#' {FOLDER}/main/pg_wal/*2.history >/srv/wal/00000002.history")
         cluster.run("n1", f"echo \"restore_command = 'cp /srv/wal/%f %p'\" >{SETTINGS}/conf.d/zzz.conf")
         cluster.run("n1", f"{CONTROL} reload")
         assert await_healthy(cluster) == "n1"
-        assert "# promotion" not in cluster.run("n1", f"cat {FOLDER}/main/pg_wal/00000003.history")
+        assert "# promotion" in cluster.run("n1", f"cat {FOLDER}/main/pg_wal/00000003.history")
         await_no_warning(cluster)
         query(cluster, "n1", "CREATE TABLE orders AS SELECT 1")
 
