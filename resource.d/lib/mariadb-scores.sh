@@ -171,15 +171,15 @@ END
 
 # $1 is the line of state_of for this node's replica, and $2 that for the primary. A silent primary may just be lost.
 find_lesser_problem() {
-	if load "$2"; then
-		[ "$granted" = 1 ] || { find_useless_peer "$2" && return; }
-		[ "$scheduler" = ON ] && rarely find_scheduler_off 0 && return
-	elif [ -n "$refusal" ]; then
-		problem=$(why_no_login "$server")
-		return
-	fi
 	load "$1"
-	find_weak_server
+	! find_weak_server || return 0
+	if load "$2"; then
+		{ [ "$granted" = 0 ] && find_useless_peer "$2"; } || { [ "$scheduler" = ON ] && rarely find_scheduler_off 0; } ||
+			find_weak_database
+	else
+		problem=$(why_no_login "$server")
+		[ -n "$refusal" ]
+	fi
 }
 
 # Connect this node's replica, which was inspected last, to the primary if necessary, and rate it.

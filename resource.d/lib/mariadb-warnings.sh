@@ -65,6 +65,11 @@ find_undecided_events() {
 	problem="events with the status SLAVESIDE_DISABLED do not run: use ALTER EVENT to enable or disable each of them"
 }
 
+find_stopped_scheduler() {
+	wants_scheduler || return
+	problem="no event runs, although the configuration files have event_scheduler=ON: use SET GLOBAL event_scheduler=ON"
+}
+
 find_scheduler_off() {
 	! wants_scheduler || return
 	problem="the primary runs events, but this server would not: set event_scheduler=ON in its configuration files"
@@ -90,7 +95,9 @@ find_unprotected_table() {
 	problem="a crash can lose or damage tables that do not use InnoDB, such as $table: use ALTER TABLE with ENGINE=InnoDB"
 }
 
-find_lack_of_servers() {
+# All servers report these problems. If they moved with the primary, a roll would stop for them as new ones.
+find_weak_database() {
+	! rarely find_unprotected_table $RARELY_S || return 0
 	[ "$servers" = 2 ] || return
 	problem="with only two servers, all commits wait while either is down: add a third node to node_list"
 }

@@ -114,9 +114,11 @@ def test_a_primary_whose_commits_wait_is_unavailable(servers: Servers, state: di
     assert servers.agent.reason.startswith("unavailable: no replica")
 
 
-def test_two_servers_are_never_well(servers: Servers) -> None:
-    servers.make_n2_the_primary()
+def test_each_of_two_servers_warns(servers: Servers) -> None:
     servers.agent.environment["OCF_RESKEY_node_list"] = "n1 n2"
+    assert (servers.agent("monitor"), servers.score()) == (DEGRADED, "100")
+    assert "only two servers" in servers.agent.reason
+    servers.make_n2_the_primary()
     assert servers.agent("monitor") == DEGRADED_PROMOTED
     assert "only two servers" in servers.agent.reason
 
