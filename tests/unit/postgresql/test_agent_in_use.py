@@ -55,6 +55,25 @@ def test_a_problem_is_reported_with_its_cause_stops_nothing_and_is_forgotten(nod
     assert {each.action for each in manager.results} == {"monitor"} and not manager.failures()
 
 
+def test_a_long_checkpoint_does_not_fail_the_monitor_of_the_sole_copy():
+    manager = running_cluster(2)
+    manager.banned.add("n2")
+    manager.run(0)
+    manager.world["n1"].checkpoint_s = 45
+    manager.banned.clear()
+    manager.run(60)
+    assert manager.primary == "n1" and not [each for each in manager.failures() if each.action == "monitor"]
+
+
+def test_a_replica_without_wal_is_reported_although_run_is_full():
+    manager = running_cluster()
+    host = manager.world["n3"]
+    del host.files["/run/memory"]
+    host.is_run_full = host.is_cut = True
+    manager.run(60)
+    assert "receives no WAL" in manager.monitors["n3"].reason and not manager.world.scores["n3"]
+
+
 def test_a_monitor_needs_no_cib():
     manager = running_cluster()
     manager.on_step = lambda host, name: FAIL if name.startswith(("cibadmin", "crm_attribute")) else None
@@ -170,6 +189,13 @@ def test_a_stop_does_not_succeed_while_a_process_survives_sigkill():
     manager = running_cluster()
     manager.on_step = lambda host, name: host.orphans.add(99999)
     assert manager.act("n1", "stop").code is None
+
+
+def test_a_stop_goes_on_if_the_control_file_cannot_be_read():
+    manager = running_cluster()
+    manager.world["n1"].checkpoint_s = 5
+    manager.on_step = lambda host, name: FAIL if name.startswith("pg_controldata") else None
+    assert manager.act("n1", "stop").code == SUCCESS
 
 
 def test_a_start_ends_the_sessions_of_a_crashed_server():

@@ -66,7 +66,7 @@ def test_the_successor_gets_the_writes_of_a_primary_with_overridden_confirmers(n
     world.pass_time(1)
     last = world.unprotected["n1"][-1]
     if noticed_by == "monitor":
-        assert manager.monitor("n1").code == FAILED_PROMOTED
+        assert manager.monitor("n1").code == FAILED_PROMOTED and world.marks == {"n1"}
     else:
         manager.preferred = "n2"
     manager.run(0)
@@ -119,6 +119,37 @@ def test_the_database_returns_with_two_servers_after_a_power_cut_of_all():
     assert manager.run(30, manager.world.commits_go_on) and manager.primary == "n3"
 
 
+def test_two_promotions_at_one_lsn_differ_even_with_an_archive():
+    manager = running_cluster(has_archive=True)
+    world = manager.world
+    world["n2"].archiver_hangs = world["n2"].refuses_peers = True
+    manager.preferred = "n2"
+    manager.settle()
+    assert manager.primary == "n2"
+    for _ in range(1000):
+        world["n2"].postmaster.write("bulk load")
+    world["n2"].power_off()
+    manager.settle()
+    assert manager.primary == "n1" and world.commits_go_on()
+    world["n1"].power_off()
+    world["n2"].is_on, world["n2"].refuses_peers = True, False
+    manager.run(30)
+    check_recovery(manager)
+
+
+def test_a_timeline_that_only_its_former_primary_has_does_not_block_an_election():
+    manager = running_cluster()
+    world = manager.world
+    world["n2"].refuses_peers, manager.preferred = True, "n2"
+    manager.settle()
+    world["n2"].power_off()
+    manager.run(30)
+    assert world.commits_go_on()
+    for host in world.hosts.values():
+        host.power_off()
+    check_recovery(manager)
+
+
 # 3. A server connects only to a primary that has all of its WAL -------------------------------------------------------
 
 
@@ -136,12 +167,7 @@ def test_a_crashed_primary_starts_without_a_connection_and_is_rewound():
 def test_a_running_replica_that_has_diverged_confirms_nothing_and_is_restarted():
     manager = running_cluster()
     world = manager.world
-    world["n2"].stalled_until = math.inf
-    world["n1"].crash()
-    manager.banned.add("n3")
-    manager.run(0)
-    check_recovery(manager)
-    old = world[manager.primary]
+    old = world["n1"]
     for _ in range(100):
         old.postmaster.write("bulk load")
     old.crash()
@@ -252,6 +278,19 @@ def test_a_promotion_by_hand_just_before_the_clusters_is_refused():
     manager.world["n1"].power_off()
     promote_by_hand(manager.world["n2"])
     assert "outside the cluster" in promote(manager, "n2").reason and manager.world.scores["n2"] is None
+
+
+def test_a_replica_counts_if_the_new_primary_is_lost_before_any_monitor():
+    manager = running_cluster(has_archive=True)
+    world = manager.world
+    world["n1"].power_off()
+    manager.settle()
+    assert manager.primary == "n2" and world.commits_go_on()
+    world["n2"].power_off()
+    world["n1"].is_on = True
+    manager.run(60)
+    assert not any("outside the cluster" in each.reason for each in manager.results)
+    assert manager.primary == "n3"
 
 
 # 6. A copy is promoted only after it has streamed ---------------------------------------------------------------------

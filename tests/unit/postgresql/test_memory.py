@@ -39,4 +39,4 @@ def test_an_incomplete_file_is_logged_and_replaced(tmp_path, capsys):
 def test_a_file_that_cannot_be_written_is_only_logged(tmp_path, capsys):
     memory = Memory(tmp_path / "absent/memory", At(0))
     memory.record("a", 1)
-    assert memory.get("a") == 1 and "cannot write" in capsys.readouterr().err
+    assert memory.get("a") == 1 and memory.has_failed and "cannot write" in capsys.readouterr().err

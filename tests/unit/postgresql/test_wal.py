@@ -127,8 +127,8 @@ def test_a_record_is_absent_only_if_pg_waldump_works(server):
     assert has_record(10)
 
 
-def restore(folder, command, file=FIRST, pattern=ALL_FILES, limit_s=60):
-    (folder / "restore").write_text(restore_script(command, pattern, limit_s))
+def restore(folder, command, file=FIRST, pattern=ALL_FILES, limit_s=60, withheld=""):
+    (folder / "restore").write_text(restore_script(command, pattern, limit_s, withheld))
     arguments = ["sh", "restore", file, "pg_wal/RECOVERYXLOG", SECOND]
     done = subprocess.run(arguments, cwd=folder, capture_output=True, text=True, check=False)
     return done.returncode, done.stdout
@@ -162,6 +162,11 @@ def test_a_command_that_hangs_is_ended(tmp_path):
 )
 def test_only_the_chosen_files_are_fetched(tmp_path, pattern, fetched):
     assert [file for file in (SECOND, HISTORY) if restore(tmp_path, "true", file, pattern)[0] == 0] == fetched
+
+
+def test_a_withheld_file_is_not_fetched(tmp_path):
+    assert restore(tmp_path, "true", HISTORY, withheld=HISTORY)[0] == 1
+    assert restore(tmp_path, "true", "00000003.history", withheld=HISTORY)[0] == 0
 
 
 @pytest.mark.parametrize(("command", "is_opened"), [("cp /archive/%f %p", True), ("", False), (None, False)])
