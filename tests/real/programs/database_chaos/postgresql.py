@@ -16,7 +16,7 @@ from tests.lab.machines.used_postgresql import DATA, PGBACKREST, SETTINGS
 from tests.machines import postgresql_recipe as recipe
 from tests.real.programs.database_chaos import rules
 from tests.real.programs.database_chaos.rules import Harm
-from tests.real.programs.database_chaos.site import QUERY_TIMEOUT_S, Site
+from tests.real.programs.database_chaos.site import QUERY_TIMEOUT_S, Refused, Site
 from tests.real.programs.database_chaos.troubles import MONITOR_S, Trouble, ending, insist, roll
 
 errors = (psycopg.Error,)
@@ -126,17 +126,26 @@ def lower_setting(trouble: Trouble) -> None:
 
 
 def change_password(trouble: Trouble) -> None:
-    site, password = trouble.site, secrets.token_hex(8)
+    """After an interruption, the administrator settles on the password that the servers accept."""
+    site, file = trouble.site, f"{SETTINGS}/heartbeat.pgpass"
+    if site.up() != site.nodes:
+        raise Refused("the manual wants all nodes up for this")
+    old, new = site.run(site.primary(), f"cat {file}").rpartition(":")[2], secrets.token_hex(8)
 
-    def change() -> None:
-        try:
-            site.run_on_all(f"echo '*:*:*:{ROLE}:{password}' >{SETTINGS}/heartbeat.pgpass")
-            trouble.sql(site.primary(), f"ALTER ROLE {ROLE} PASSWORD '{password}'")
-        finally:
-            trouble.allow(MONITOR_S)
+    def use(password: str) -> None:
+        trouble.allow(MONITOR_S)
+        site.run_on_all(f"echo '*:*:*:{ROLE}:{password}' >{file}")
+        trouble.sql(site.primary(), f"ALTER ROLE {ROLE} PASSWORD '{password}'")
+
+    def settle() -> None:
+        node = next(iter(site.holders()), None) or site.any_node()
+        login = f"PGPASSWORD={new} {PSQL} -h {node} -U {ROLE} -c ''"
+        use(new if site.attempt(node, login, QUERY_TIMEOUT_S).succeeded else old)
 
     trouble.record("a new password for the replication")
-    insist(trouble, change)
+    trouble.corrections.append(settle)
+    use(new)
+    trouble.corrections.remove(settle)
 
 
 def edit_access(trouble: Trouble) -> None:

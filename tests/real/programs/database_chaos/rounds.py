@@ -214,8 +214,8 @@ class Round:
         log(f"  healthy after {now() - began:.0f} s")
 
     def _has_recovered(self, may_cut: bool) -> bool:
-        since = now()
         self._correct()
+        since, written = now(), set(self._client.acknowledged)
         self._wait(self._chance.uniform(POLL_S - 1, POLL_S + 1))
         if not (status := self._site.status()):
             self._waits_for = "a node has no status"
@@ -224,13 +224,13 @@ class Round:
         if status["verdict"] == "well" and counts and not self._has_cut and (may_cut or not self._can_fail_over):
             self._cut_primary("after a recovery")
             return False
-        is_healthy = self._is_healthy(since)
+        is_healthy = self._has_compared_writes() and self._is_healthy(since, written)
         self._apply_remedies(status, is_healthy)
         if is_healthy and not rules.has_recovered(status, can_fail_over=self._can_fail_over):
             texts = [each["text"] for each in status["problems"]] or status["unchecked"]
             self._waits_for = f"the database is healthy, but the verdict is {status['verdict']}: {texts}"
             return False
-        return is_healthy and counts and self._has_compared_writes()
+        return is_healthy and counts
 
     def _correct(self) -> None:
         if len(self._site.up()) < len(self._site.nodes):
@@ -243,19 +243,24 @@ class Round:
             else:
                 self._trouble.corrections.remove(correction)
 
-    def _is_healthy(self, since: float) -> bool:
-        """Ask the client and the servers, and not the cluster."""
+    def _is_healthy(self, since: float, written: set[int]) -> bool:
+        """Return True if the client has written since then, and all servers follow and have the earlier writes."""
         if self._trouble.corrections:
             return False
         if not self._service.count_since(since):
             self._waits_for = f"the client cannot write: {self._client.last_error}"
             return False
         try:
-            self._waits_for = "not all replicas confirm the commits"
-            return self._database.replicates(self._site, self._site.primary())
-        except Refused as error:
+            if not self._database.replicates(self._site, self._site.primary()):
+                self._waits_for = "not all replicas confirm the commits"
+                return False
+            with self._site.cluster.machines.network():
+                behind = [node for node in self._site.nodes if written - self._service.stored(node)]
+        except (Refused, *self._service.errors) as error:
             self._waits_for = str(error)
             return False
+        self._waits_for = f"the servers on {behind} lack acknowledged writes"
+        return not behind
 
     def _apply_remedies(self, status: Status, is_healthy: bool) -> None:
         named = rules.named_remedies(status["problems"])

@@ -38,8 +38,8 @@ class EveryServer:
                 lacked = set()
             self.acknowledged.append(Write(number, target, began, frozenset(lacked)))
 
-    def stored(self) -> set[int]:
-        with contextlib.closing(self._database.connect(self._addresses[ADDRESS])) as connection:
+    def stored(self, target: str = ADDRESS) -> set[int]:
+        with contextlib.closing(self._database.connect(self._addresses[target])) as connection:
             cursor = connection.cursor()
             cursor.execute(SELECT)
             return {number for (number,) in cursor.fetchall()}
