@@ -34,6 +34,22 @@ def power_cut(manager):
     manager.world["n1"].power_off()
 
 
+def switchover_without_login(manager):
+    manager.world["n1"].refuses_agent = True
+    switchover(manager)
+
+
+def power_cut_during_recovery(manager):
+    """Only the replica that restarts has the last writes."""
+    world = manager.world
+    world["n2"].stalled_until = world.now + 1.005
+    world.pass_time(1)
+    world["n1"].power_off()
+    world["n3"].crash()
+    world["n3"].recovery_s = 20
+    manager.monitor("n3")
+
+
 def restart_of_replica(manager):
     manager.banned.add("n2")
     manager.settle()
@@ -41,6 +57,7 @@ def restart_of_replica(manager):
 
 
 STORIES = [(story, size) for story in (switchover, crash, power_cut, restart_of_replica) for size in (3, 2)]
+STORIES += [(switchover_without_login, 3), (power_cut_during_recovery, 3)]
 
 
 def strike(host, fault):
