@@ -90,8 +90,9 @@ def play(story, size, number, fault, victim):
     manager.on_step = on_step
     try:
         story(manager)
-        check_that_well_means_safe(manager)
+        manager.run(0)
         assert next(numbers) > number
+        check_that_well_means_safe(manager)
         check_recovery(manager)
     except AssertionError as error:
         error.add_note(f"play{story.__name__, size, number, fault, victim}, at {steps_of(story, size)[number]}")
