@@ -62,8 +62,9 @@ def _client_settings() -> str:
 
 
 def connect(address: str) -> psycopg.Connection:
-    """TLS would double the cost of a write."""
-    return psycopg.connect(_client_settings(), host=address, sslmode="disable")
+    """A node's own address may lead to a replica. TLS would double the cost of a write."""
+    role = {} if address == recipe.ADDRESS else {"target_session_attrs": "any"}
+    return psycopg.connect(_client_settings(), host=address, sslmode="disable", **role)
 
 
 def sql(site: Site, node: str, statements: str) -> str:
