@@ -13,6 +13,8 @@ from typing import NamedTuple
 
 from msgspec import Struct
 
+from ha.postgresql.settings import TRUE
+
 AGENT_SETTINGS = ("primary_conninfo", "synchronous_standby_names")
 """The agent cannot control the replication while postgresql.auto.conf has one of these."""
 SHARED_SETTINGS = (
@@ -26,7 +28,6 @@ OWN_FILES = ("00-heartbeat.conf", "zz-heartbeat-role.conf")
 AUTO_FILE = "postgresql.auto.conf"
 SENDERS_OF_A_COPY = 2
 MOST_NAMES = 20
-FALSE = ("off", "false", "no", "0")
 
 
 class Finding(NamedTuple):
@@ -187,9 +188,9 @@ def _lines(source: Source) -> Iterator[Finding]:
             yield Finding(f"{where}, so a replica cannot follow a primary that lacks this slot", everywhere)
         elif name == "listen_addresses" and is_read_late and not _is_every_address(line.value):
             yield Finding(f"{where}, so the other nodes and the floating address may not reach the server", everywhere)
-        elif name == "wal_log_hints" and is_read_late and line.value.lower() in FALSE:
+        elif name == "wal_log_hints" and is_read_late and line.value.lower() not in TRUE:
             yield Finding(f"{where}, so a crashed primary cannot be rewound without data checksums", everywhere)
-        elif name == "restart_after_crash" and is_read_late and line.value.lower() not in FALSE:
+        elif name == "restart_after_crash" and is_read_late and line.value.lower() in TRUE:
             yield Finding(f"{where}, so a crash of the primary may not lead to a failover", everywhere)
 
 
