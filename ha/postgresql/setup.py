@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import re
 import secrets
+import shutil
 import sys
 from pathlib import Path
 
@@ -261,7 +262,7 @@ def _dump_unlogged(server: Server, own: str) -> None:
             server.run("pg_dump", *options, *tables, inventory.connection_to(server, database.name))
         except Error as error:
             with server.as_owner():
-                file.unlink(missing_ok=True)
+                shutil.rmtree(folder)
             raise Error(f"cannot save the unlogged tables of the database {database.name}: {error.text}") from error
         print(f"{own}: the rows of the unlogged tables in the database {database.name} are saved in {file}", flush=True)
 

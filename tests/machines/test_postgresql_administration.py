@@ -40,7 +40,7 @@ HEADINGS = (
 )
 SETTINGS, DATA = "/etc/postgresql/15/main", "/var/lib/postgresql/15/main"
 ARCHIVE_FILES = {
-    "ini": ">/etc/pgbackrest.conf",
+    "pgbackrest.conf": ">/etc/pgbackrest.conf",
     "postgresql.conf": f">{SETTINGS}/conf.d/archive.conf",
     "crontab": ">/etc/cron.d/postgresql-backup",
 }

@@ -115,6 +115,21 @@ def test_a_failure_or_an_interrupt_leaves_every_server_as_it_was(hosts: Cluster)
         assert not hosts[name].processes("postgres")
 
 
+def test_a_failure_after_the_copies_is_undone_also_on_a_source_that_was_stopped(hosts: Cluster) -> None:
+    query(hosts, "n1", "CREATE UNLOGGED TABLE cart AS SELECT 7")
+    hosts.run("n1", f"ln -sf /bin/false {recipe.PROGRAMS}/pg_dump")
+    before = state(hosts)
+    assert "cannot save the unlogged tables" in hosts.run("n1", f"! {SETUP}")
+    assert state(hosts) == before
+
+    hosts.run("n1", f"systemctl stop {UNIT}")
+    assert "cannot save the unlogged tables" in hosts.run("n1", f"! {SETUP}")
+    assert not hosts["n1"].processes("postgres")
+    hosts.run("n1", f"systemctl start {UNIT}")
+    assert state(hosts) == before
+    assert query(hosts, "n1", "TABLE cart") == "7"
+
+
 def test_a_used_database_serves_during_the_copies_and_keeps_its_rows_and_its_link(hosts: Cluster) -> None:
     query(hosts, "n1", f'CREATE DATABASE "{SHOP}"')
     table = '"Cart.* ö"'

@@ -28,7 +28,7 @@ BLOCKS = all_blocks()
 COMMANDS = commands()
 SERVERS_OWN = {
     "conninfo", "galera.cnf", "haproxy", "libvirtd.conf", "machine.xml", "my.cnf", "nginx", "redis.conf", "sql",
-    "vsftpd.conf", "drbd.conf", "exports", "nfs.conf", "systemd",
+    "vsftpd.conf", "drbd.conf", "exports", "nfs.conf", "systemd", "crontab", "pgbackrest.conf", "postgresql.conf",
 }  # fmt: skip
 """Used by the tests of the recipes, in tests/peers/manual, tests/machines and tests/guests."""
 ANSIBLES_OWN = {"ini", "yml"}
