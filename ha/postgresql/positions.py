@@ -164,11 +164,12 @@ def most_advanced(node: str, answers: Mapping[str, Position], nodes: Set[str], s
 def _on_abandoned_branch(answers: Mapping[str, Position], sole_copies: Set[str]) -> str | None:
     """Return the node whose promotion no server has followed, if all the others have followed a different one.
 
-    Its timeline is on one disk, so it has acknowledged no write there, unless it is marked.
+    Its timeline is on one disk, so it has acknowledged no write there, unless it is marked. Of two servers, either
+    could be that one, until the other is marked.
     """
     for node, branch in answers.items():
         others = [each for name, each in answers.items() if name != node]
         is_apart = all(each.end_of(branch) is None and branch.end_of(each) is None for each in others)
-        if is_apart and len(others) > 1 and node not in sole_copies:
+        if is_apart and node not in sole_copies and (len(others) > 1 or sole_copies):
             return node
     return None

@@ -64,9 +64,11 @@ class Primary:
         # PostgreSQL would prefer the archive's copy of the signed file, which lacks the signature.
         self._wal.open_archive(HISTORIES, HISTORY_LIMIT_S, withheld=history_name(own.timeline))
         try:
-            self._timelines.approve(self._queries.promote())
+            timeline = self._queries.promote()
         finally:
             self._wal.close_archive()
+        self._timelines.fill_gaps(timeline)
+        self._timelines.approve(timeline)
 
     def _wrong_setting(self) -> Error | None:
         settings = self._queries.state().settings

@@ -289,12 +289,12 @@ class Replica:
         # The source of a replica that awaited a promotion may never have become the primary.
         is_following = source and (source not in survey.answers or survey.answers[source].is_primary)
         primary = source if is_following else primary_of(survey.answers)
-        # Without a primary, the test of the logins would only delay the election.
-        refusals = self._queries.refusals(sorted(survey.answers.keys() - {cluster.node}), source) if primary else {}
+        if not primary:  # Servers restart during a switchover, so their silence says nothing about the time after it.
+            self._server.configure(**{UNREACHED: ""})
+            return self._apply_for_promotion(survey)
+        refusals = self._queries.refusals(sorted(survey.answers.keys() - {cluster.node}), source)
         errors = survey.errors | refusals
         self._server.configure(**{UNREACHED: " ".join(sorted(errors.keys() - {primary}))})
-        if not primary:
-            return self._apply_for_promotion(survey)
         if primary != source:
             self._follow(primary, survey.answers[primary], may_rewind=may_rewind)
             if (streaming := self._await_stream()) is None:

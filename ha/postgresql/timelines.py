@@ -74,6 +74,16 @@ class Timelines:
         if not self.is_approved(timeline):
             self._server.configure(**{APPROVED_TIMELINE: timeline_name(timeline, self.history(timeline))})
 
+    def fill_gaps(self, timeline: int) -> None:
+        """Write a history file for each number that a promotion has skipped, because the archive had it already.
+
+        A replica asks its source for all of them, and does not follow without. No server can switch to an empty one.
+        """
+        ancestors = {each.timeline for each in self.history(timeline)}
+        for number in range(2, timeline):
+            if number not in ancestors and not self._server.exists(self._history_file(number)):
+                self._server.write(self._history_file(number), "# not a timeline of this cluster\n")
+
     def sign_next(self, timeline: int) -> None:
         """Label the next promotion from this timeline as the agent's."""
         self._end_history(timeline, f"{SIGNATURE}{os.urandom(8).hex()} on {self._cluster.node}")

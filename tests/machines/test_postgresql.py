@@ -13,6 +13,7 @@ import pytest
 from tests.lab.client_protocols import PostgreSQL
 from tests.lab.hosts import now, wait_until
 from tests.lab.machines import images
+from tests.lab.machines.machine import DOMAIN
 from tests.lab.writing_client import WritingClient, writing
 from tests.machines import postgresql_recipe as recipe
 from tests.machines.cluster import INSTALL, TIMEOUT_S, Cluster, booted, deliver_package
@@ -39,7 +40,8 @@ EARLIER_FILES = {"postgresql.conf": f">{SETTINGS}/conf.d/replication.conf", "pg_
 def database(
     count: int = 3, release: str = images.CURRENT, *, used: bool = True
 ) -> Iterator[tuple[Cluster, WritingClient]]:
-    with in_use(images.with_product(recipe.servers(), release), count) as cluster:
+    domain = DOMAIN if release == images.CURRENT else ""  # The set-up of 0.4.0 prints host names.
+    with in_use(images.with_product(recipe.servers(), release), count, domain) as cluster:
         forbid_root_login(cluster.machines)
         cluster.run_on_all("rm ~admin/.bashrc")  # The page shows the output of the setup without a login script.
         recipe.prepare(cluster, used=used)
@@ -332,6 +334,24 @@ def test_the_example_of_release_0_3_moves_to_the_new_one_as_the_changelog_says(t
         assert await_healthy(cluster) == successor
         assert query(cluster, successor, "SELECT number FROM numbers") == "-1"
         await_no_warning(cluster)
+
+
+@pytest.mark.release  # The gate upgrades a cluster with other services.
+def test_the_recipe_of_release_0_4_is_upgraded_by_a_roll_without_a_restart() -> None:
+    with database(release="0.4.0", used=False) as (cluster, client):
+        primary = await_healthy(cluster)
+        read_pid = f"head -n 1 {FOLDER}/main/postmaster.pid"
+        before = cluster.run_on_all(read_pid)
+        for name in cluster.nodes:
+            deliver_package(cluster[name])
+        cluster.run("n1", f"ha cluster roll --in-place -- '{INSTALL}'", 6 * TIMEOUT_S)
+        assert await_healthy(cluster) == primary
+        await_no_warning(cluster)
+        assert cluster.run_on_all(read_pid) == before and client.last_error == ""
+
+        cluster.cut_power(primary)
+        client.await_writes()
+        assert await_healthy(cluster) != primary
 
 
 @pytest.mark.release  # The gate has a weak synchronous_commit, and a promotion by hand while the cluster runs.
