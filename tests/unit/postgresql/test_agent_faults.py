@@ -152,7 +152,11 @@ def play_sequence(manager, chance, events):
     check_recovery(manager)
 
 
-@pytest.mark.parametrize("seeds", [range(100)], ids=["sample"])
+@pytest.mark.parametrize(
+    "seeds",
+    [range(100), pytest.param(range(100, 3000), marks=pytest.mark.release)],  # The gate has the first seeds.
+    ids=["sample", "all"],
+)
 def test_the_promises_hold_after_a_random_sequence_of_faults(seeds):
     for seed in seeds:
         chance, events = random.Random(seed), []

@@ -150,6 +150,20 @@ def test_a_timeline_that_only_its_former_primary_has_does_not_block_an_election(
     check_recovery(manager)
 
 
+def test_the_marked_one_of_two_servers_wins_against_a_timeline_that_it_has_never_followed():
+    manager = running_cluster(2)
+    world = manager.world
+    world["n2"].refuses_peers, manager.preferred = True, "n2"
+    manager.settle()
+    world["n2"].power_off()
+    manager.run(30)
+    assert world.marks == {"n1"} and world.commits_go_on()
+    world["n1"].crash()
+    world["n2"].is_on, world["n2"].refuses_peers = True, False
+    manager.monitor("n1")
+    check_recovery(manager)
+
+
 # 3. A server connects only to a primary that has all of its WAL -------------------------------------------------------
 
 
