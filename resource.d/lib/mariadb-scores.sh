@@ -164,7 +164,8 @@ END
 		return
 	}
 	set_score $score
-	find_lesser_problem "$own" "$of_primary" || return $OCF_SUCCESS
+	# Until the primary has its score, the cluster is still changing roles, and would wait for these further checks.
+	{ [ "$1" = "$promoted" ] && find_lesser_problem "$own" "$of_primary"; } || return $OCF_SUCCESS
 	reason "$problem"
 	return $OCF_DEGRADED
 }

@@ -464,12 +464,14 @@ def test_two_nodes_lose_no_write_and_are_never_called_well() -> None:
         with losing_no_write(cluster) as client:
             first, second = roles(cluster)
             await_problem(cluster, first, "with only two servers")
-            move(cluster, second)
+            await_problem(cluster, first, f"on {second}: with only two servers")
+            cluster.run(first, "ha cluster roll -- true", 5 * TIMEOUT_S)
+            first, second = roles(cluster)
             client.await_writes()
-            lose(cluster, second)
-            await_problem(cluster, first, f"unavailable on {first}: no replica is connected")
+            lose(cluster, first)
+            await_problem(cluster, second, f"unavailable on {second}: no replica is connected")
             assert not client.lost()
-            power_on(cluster, second)
+            power_on(cluster, first)
 
 
 @release
