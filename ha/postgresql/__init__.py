@@ -47,5 +47,14 @@ primary     promotion, demotion, and committing alone
 monitoring  the monitor
 agent       the OCF actions
 
-`ha-postgresql` is in `command`.
+`ha-postgresql`:
+
+command      the command line
+setup        the set-up of the servers
+examination  what the set-up cannot carry over, as pure functions
+inventory    the facts for that examination
+rollback     the way back after a failed set-up
+copying      a new copy of the data
+wal_folder   the link for pg_wal in a copy
+status       the table of the servers
 """
