@@ -28,6 +28,8 @@ from tests.real.programs.database_chaos.writes import EveryServer
 Step = Callable[[Trouble], None]
 POLL_S = 4
 FAILOVER_TIMEOUT_S, RECOVERY_TIMEOUT_S, LINGER_TIMEOUT_S = 240, 480, 60
+REACTION_S = 35
+"""The PostgreSQL recipe tolerates one timeout, so it gives up a frozen server this long after it has noticed."""
 NEW_WRITES = 2
 FENCINGS = {
     Harm.NODE: "after a fault of the node",
@@ -144,9 +146,10 @@ class Round:
                 self._tally.steps[fault.__name__] += 1
 
     def _hold(self, acting: Future[None]) -> None:
-        """Keep the faults for a short time, or until the cluster must have noticed them."""
-        is_short = self._chance.random() < 0.3
-        end = (now() if is_short else max(now(), self._trouble.noticed_at)) + self._chance.uniform(2, 15)
+        """Keep the faults briefly, until the cluster must have noticed them, or until it has acted on them."""
+        noticed_at = max(now(), self._trouble.noticed_at)
+        (end,) = self._chance.choices([now(), noticed_at, noticed_at + REACTION_S], [3, 4, 3])
+        end += self._chance.uniform(2, 15)
         while now() < end:
             self._wait(self._chance.uniform(1, 2 * POLL_S))
             if acting.done():
