@@ -12,12 +12,24 @@ from xml.etree import ElementTree
 from ha.lib.errors import Error
 from ha.postgresql.election import Score
 
+ADDRESS_AGENTS = ("IPaddr2", "IPaddr")
+
 
 def run_tool(folder: Path, name: str, *arguments: str) -> str:
     done = subprocess.run([folder / name, *arguments], capture_output=True, text=True, check=False)
     if done.returncode:
         raise Error(f"{name} failed with exit code {done.returncode}: {' '.join(done.stderr.split())}")
     return done.stdout
+
+
+def colocated_addresses(configuration: ElementTree.Element, resource: str) -> set[str]:
+    """Return the IP addresses of the resources that a colocation constraint puts with this one's clone."""
+    tops = {top.get("id"): top for top in configuration.iterfind("resources/*")}
+    clones = {name for name, top in tops.items() if any(each.get("id") == resource for each in top.iter("primitive"))}
+    colocations = (each for each in configuration.iter("rsc_colocation") if each.get("with-rsc") in clones)
+    followers = (tops[name] for each in colocations if (name := each.get("rsc")) in tops)
+    addresses = (each for top in followers for each in top.iter("primitive") if each.get("type") in ADDRESS_AGENTS)
+    return {pair.get("value", "") for each in addresses for pair in each.iterfind("*/nvpair[@name='ip']")}
 
 
 class Cluster(NamedTuple):
@@ -54,6 +66,11 @@ class Cluster(NamedTuple):
         nodes = ElementTree.fromstring(run_tool(self.tools, "cibadmin", "--query", "--scope", "nodes"))
         mark = f"instance_attributes/nvpair[@name='{self.resource}-sole-copy'][@value='true']"
         return {node.attrib["uname"] for node in nodes if node.find(mark) is not None}
+
+    def floating_addresses(self) -> set[str]:
+        """Return the addresses that the cluster keeps with this resource."""
+        configuration = run_tool(self.tools, "cibadmin", "--query", "--scope", "configuration")
+        return colocated_addresses(ElementTree.fromstring(configuration), self.resource)
 
     def mark_sole_copy(self) -> None:
         self._attribute(self.node, f"{self.resource}-sole-copy", "forever", "--update", "true")

@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from msgspec import Struct
 
+from ha.postgresql.health import listens_everywhere
 from ha.postgresql.settings import TRUE
 
 AGENT_SETTINGS = ("primary_conninfo", "synchronous_standby_names")
@@ -186,16 +187,12 @@ def _lines(source: Source) -> Iterator[Finding]:
             yield Finding(f"{where}, which delays every failover", everywhere)
         elif name == "primary_slot_name" and line.value:
             yield Finding(f"{where}, so a replica cannot follow a primary that lacks this slot", everywhere)
-        elif name == "listen_addresses" and is_read_late and not _is_every_address(line.value):
+        elif name == "listen_addresses" and is_read_late and not listens_everywhere(line.value):
             yield Finding(f"{where}, so the other nodes and the floating address may not reach the server", everywhere)
         elif name == "wal_log_hints" and is_read_late and line.value.lower() not in TRUE:
             yield Finding(f"{where}, so a crashed primary cannot be rewound without data checksums", everywhere)
         elif name == "restart_after_crash" and is_read_late and line.value.lower() in TRUE:
             yield Finding(f"{where}, so a crash of the primary may not lead to a failover", everywhere)
-
-
-def _is_every_address(addresses: str) -> bool:
-    return not {"*", "0.0.0.0", "::"}.isdisjoint(map(str.strip, addresses.split(",")))
 
 
 def _contents(source: Source) -> Iterator[Finding]:

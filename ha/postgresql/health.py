@@ -6,6 +6,7 @@ A text has no figure that changes, because each new text is written to the CIB.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Mapping, Set
 from typing import NamedTuple
 
@@ -78,6 +79,7 @@ class Health(NamedTuple):
     """The age of the oldest WAL file that waits for the archiver."""
     access_mistake: str | None
     slots: tuple[Slot, ...]
+    listen_addresses: str = "*"
 
 
 class Host(NamedTuple):
@@ -91,6 +93,18 @@ class Host(NamedTuple):
     """Set if the server's program was replaced after its start."""
     unarchived: str = ""
     """The folder with WAL files that the server has not archived as a primary."""
+
+
+def listens_everywhere(listen_addresses: str) -> bool:
+    return not {"*", "0.0.0.0", "::"}.isdisjoint(map(str.strip, listen_addresses.split(",")))
+
+
+def warnings_of_addresses(listen_addresses: str, node: str, floating: Iterable[str]) -> Iterator[str]:
+    """Name the floating addresses that the server does not listen on. An unknown host name may stand for one."""
+    listed = {each.strip() for each in listen_addresses.split(",")}
+    if all(re.fullmatch(r"[\d.]*|.*:.*", each) for each in listed - {"localhost", node}):
+        for address in sorted(set(floating) - listed):
+            yield f"clients cannot reach the server at {address}; set listen_addresses = '*', and restart it"
 
 
 def warnings_of_any_server(state: State, health: Health, host: Host) -> Iterator[str]:

@@ -11,7 +11,7 @@ from ha.postgresql import health
 from ha.postgresql.clock import FOREVER_S
 from ha.postgresql.cluster import Cluster
 from ha.postgresql.election import Score
-from ha.postgresql.health import State
+from ha.postgresql.health import Health, Host, State
 from ha.postgresql.memory import Memory
 from ha.postgresql.primary import Primary, UnsafePrimary
 from ha.postgresql.queries import Queries
@@ -95,7 +95,7 @@ class Monitor:
         followers = sorted(self._cluster.nodes.intersection(each.name for each in senders))
         replicas = self._queries.positions(followers).positions if found.slots else {}
         yield from health.warnings_of_primary(found, host, replicas, self._queries.refusals(followers))
-        yield from health.warnings_of_any_server(state, found, host)
+        yield from self._check_any_server(state, found, host)
         self._wal.return_unarchived()
 
     def _check_replica(self, state: State) -> Iterator[str]:
@@ -116,4 +116,10 @@ class Monitor:
         stalled_s = self._memory.record("replayed", own.replayed_lsn if own.replayed_lsn < own.lsn else None)
         is_waiting = state.is_streaming and own.replayed_lsn < own.lsn
         yield from health.warnings_of_replica(state, found, host, stalled_s if is_waiting else 0)
+        yield from self._check_any_server(state, found, host)
+
+    def _check_any_server(self, state: State, found: Health, host: Host) -> Iterator[str]:
+        if not health.listens_everywhere(found.listen_addresses):
+            floating = self._cluster.floating_addresses()
+            yield from health.warnings_of_addresses(found.listen_addresses, self._cluster.node, floating)
         yield from health.warnings_of_any_server(state, found, host)

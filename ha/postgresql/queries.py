@@ -72,6 +72,7 @@ SENDERS = """SELECT to_json(ARRAY(
     FROM pg_stat_replication))"""
 HEALTH = """SELECT json_build_object(
     'version', current_setting('server_version'),
+    'listen_addresses', current_setting('listen_addresses'),
     'has_free_connection', (SELECT count(*) FROM pg_stat_get_activity(NULL)
             WHERE backend_type = 'client backend' AND pid <> pg_backend_pid())
         < current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int,
@@ -124,7 +125,12 @@ class Queries:
                 raise refusal from None
 
     def state(self, timeout_s: float = ANSWER_TIMEOUT_S) -> State:
-        fields = json.loads(self._ask(STATE, timeout_s))
+        try:
+            fields = json.loads(self._ask(STATE, timeout_s))
+        except (NoAnswer, NoConnection):
+            raise
+        except Error as error:  # An SQL error is an answer too, just as a refused login is.
+            raise NoConnection(error.text) from error
         in_effect, of_roles = (tuple(Setting(*row) for row in fields.pop(name)) for name in ("in_effect", "of_roles"))
         settings = Settings(self._server.role_file, {each.name: each for each in in_effect}, of_roles)
         return State(timeline=int(fields.pop("timeline") or "0", 16), settings=settings, **fields)

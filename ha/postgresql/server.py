@@ -30,7 +30,9 @@ CONFIGURATIONS = Path("/etc/postgresql")
 FIRST_VERSION = 15
 ANSWER_TIMEOUT_S = 10
 """A frozen server must not hold up a failover for the whole timeout of an operation."""
-ENVIRONMENT = {"PATH": "/usr/bin:/bin", "PGOPTIONS": "-c statement_timeout=0"}
+SESSION_OPTIONS = r"-c statement_timeout=0 -c lock_timeout=0 -c default_transaction_isolation=read\ committed"
+"""They override the defaults that are meant for applications. A replica refuses every serializable query."""
+ENVIRONMENT = {"PATH": "/usr/bin:/bin", "PGOPTIONS": SESSION_OPTIONS}
 STARTING = "starting"
 FULL_BYTES = 16 * 1024 * 1024
 """A disk with less free space has no room for another WAL file."""
@@ -63,7 +65,7 @@ class NotInstalled(Error):
 
 
 class NoConnection(Error):
-    """psql could not log in, or has lost its connection."""
+    """psql could not log in, or has no session that the agent can use."""
 
 
 class NoAnswer(Error):

@@ -43,11 +43,11 @@ SET log_statement = none;
 SET password_encryption = 'scram-sha-256';
 SELECT 'CREATE ROLE {ROLE}' WHERE to_regrole('{ROLE}') IS NULL \gexec
 ALTER ROLE {ROLE} LOGIN REPLICATION PASSWORD '{{password}}';
-GRANT pg_checkpoint TO {ROLE};
+GRANT pg_checkpoint, pg_read_all_settings TO {ROLE};
 GRANT EXECUTE ON FUNCTION pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean), pg_read_binary_file(text),
     pg_read_binary_file(text, bigint, bigint, boolean) TO {ROLE};
 """
-"""The grants are those that pg_rewind needs."""
+"""The grants are those that pg_rewind and `ha-postgresql status` need."""
 HAS_ROLE = f"SELECT to_regrole('{ROLE}') IS NOT NULL"
 END_COPIES = f"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = '{ROLE}'"
 DROP_ROLE = f"SET synchronous_commit = local; DROP OWNED BY {ROLE}; DROP ROLE {ROLE}"

@@ -344,7 +344,7 @@ def test_the_recipe_of_release_0_4_is_upgraded_by_a_roll_without_a_restart() -> 
         before = cluster.run_on_all(read_pid)
         for name in cluster.nodes:
             deliver_package(cluster[name])
-        cluster.run("n1", f"ha cluster roll --in-place -- '{INSTALL}'", 6 * TIMEOUT_S)
+        cluster.run("n1", f"ha cluster roll --in-place -- 'cd /root && {INSTALL}'", 6 * TIMEOUT_S)
         assert await_healthy(cluster) == primary
         await_no_warning(cluster)
         assert cluster.run_on_all(read_pid) == before and client.last_error == ""

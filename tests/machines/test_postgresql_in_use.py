@@ -76,12 +76,15 @@ def test_a_server_that_answers_is_never_stopped_and_the_status_names_each_cause(
         reload_all(cluster)
 
         query(cluster, first, "SELECT pg_wal_replay_pause()")
+        query(cluster, primary, "ALTER ROLE ALL SET default_transaction_isolation = serializable")
         query(cluster, primary, "SELECT pg_create_physical_replication_slot('backup', true)")
         cluster.run(second, f"echo 'work_mem = plenty' >{SETTINGS}/conf.d/typo.conf")
         await_problem(cluster, primary, "the replay is paused")
         await_problem(cluster, primary, "would lose the replication slot backup")
         await_problem(cluster, primary, 'invalid value for parameter "work_mem"')
         cluster.run(second, f"rm {SETTINGS}/conf.d/typo.conf")
+        assert "serializable" not in str(cluster.problems(primary))
+        query(cluster, primary, "ALTER ROLE ALL RESET default_transaction_isolation")
 
         for name in (first, second):
             cut_replication(cluster, primary, name)

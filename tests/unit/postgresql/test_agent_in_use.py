@@ -55,6 +55,18 @@ def test_a_problem_is_reported_with_its_cause_stops_nothing_and_is_forgotten(nod
     assert {each.action for each in manager.results} == {"monitor"} and not manager.failures()
 
 
+def test_a_replica_that_rejects_every_query_runs_on_and_can_be_restarted():
+    manager = running_cluster()
+    manager.world["n2"].rejects_queries = True
+    manager.run(30)
+    manager.banned.add("n2")
+    manager.run(0)
+    manager.banned.clear()
+    manager.run(30)
+    assert "serializable" in manager.monitors["n2"].reason and manager.world["n2"].postmaster.is_streaming
+    assert not [each for each in manager.failures() if each.action != "notify"]
+
+
 def test_a_long_checkpoint_does_not_fail_the_monitor_of_the_sole_copy():
     manager = running_cluster(2)
     manager.banned.add("n2")

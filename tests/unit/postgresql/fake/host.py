@@ -65,7 +65,7 @@ class Host:
         """The port of the server is unreachable in both directions. The cluster still reaches the node."""
         self.stalled_until = 0
         """Until this time, the replica stays connected, but no WAL arrives."""
-        self.refuses_agent = self.refuses_peers = self.has_no_free_connection = False
+        self.refuses_agent = self.refuses_peers = self.has_no_free_connection = self.rejects_queries = False
         self.is_disk_full = self.is_run_full = False
         self.has_syntax_error = self.archiver_hangs = self.restore_hangs = False
 

@@ -16,6 +16,8 @@ SHOWN = (SOURCE, CONFIRMERS, *SAFE_VALUES, *RECOVERY_TARGETS, *LIMITS)
 
 def psql(call, *arguments):
     server = _log_in(call, arguments[-1])
+    if server.host.rejects_queries and call.script != "IDENTIFY_SYSTEM":
+        raise Exit(3, "ERROR:  cannot use serializable mode in a hot standby")
     if call.script == queries.PROMOTE:
         return _promote(call, server)
     if call.script == "CHECKPOINT":
