@@ -21,7 +21,7 @@ from ha.client.problems import Problem
 from ha.client.proposals import Proposal, Proposer, proposes, readable_configuration
 from ha.client.source.durations import DurationError, parse_duration
 from ha.client.source.option_pairs import OptionPairs
-from ha.client.status.accepted import covers
+from ha.client.status.accepted import causes_of, covers
 from ha.client.status.reading import read_status
 from ha.ipc.accounts import name_of
 from ha.rmd.io.mode import haresources_mode
@@ -53,7 +53,9 @@ def accept(root: Root, problem_id: str, *, lifetime: str | None = None) -> Propo
         subjects = dict.fromkeys((*(earlier.subjects if earlier else ()), *(problem.subjects if problem else ())))
         now_s = time.time()
         expires_at_s = None if lifetime_s is None else math.ceil(now_s + lifetime_s)
-        stored.by_id[problem_id] = Acceptance(problem_id, tuple(subjects), _user(), int(now_s), expires_at_s)
+        causes = dict.fromkeys((*(earlier.causes if earlier else ()), *(causes_of(problem) if problem else ())))
+        accepted = Acceptance(problem_id, tuple(subjects), _user(), int(now_s), expires_at_s, tuple(causes))
+        stored.by_id[problem_id] = accepted
     return stored.propose()
 
 

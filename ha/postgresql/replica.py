@@ -21,6 +21,7 @@ from ha.postgresql.timelines import STRAY, Timelines, stray_error
 from ha.postgresql.wal import ALL_FILES, SEGMENTS, Wal
 
 CONNECT_TIMEOUT_S = 3
+RECEIVER_STALL_S = 5
 RESTORE_LIMIT_S = 30
 """The time that restore_command gets for one file."""
 RECOVERY_WAIT_S, URGENT_RECOVERY_WAIT_S = 15, 2
@@ -259,7 +260,7 @@ class Replica:
         """Follow the primary if one answers, and set the score. `obstacle` is why a failover to here would fail."""
         self._server.configure(synchronous_standby_names=self._cluster.synchronous_names)
         rating = self._rate(may_rewind=may_rewind)
-        if obstacle and not rating.lacks_primary and (rating.score or 0) > 0:
+        if obstacle and not rating.lacks_primary and rating.score not in (None, Score.NEVER):
             rating = Rating(Score.NO_FAILOVER, f"the replica could not replace a lost primary: {obstacle}")
         self.set_score(rating.score)
         return rating
@@ -302,8 +303,16 @@ class Replica:
             state = streaming
             self._record_streaming(state)
             survey.answers[cluster.node] = self._queries.position()
+        elif self._is_receiver_stalled(survey.answers[cluster.node], survey.answers.get(primary)):
+            remedy = f"run: ha resource restart {cluster.resource} {cluster.node}"
+            return Rating(Score.NO_FAILOVER, f"the replica is connected, but receives no WAL; {remedy}")
         survey, unreceived_bytes = survey._replace(errors=errors), state.unreceived_bytes or 0
         return rate_follower(cluster.node, primary, survey, cluster.nodes, cluster.sole_copies(), unreceived_bytes)
+
+    def _is_receiver_stalled(self, own: Position, primary: Position | None) -> bool:
+        """A frozen WAL receiver still shows that it streams, and that it has received all that it knows of."""
+        lsn_behind = own.lsn if primary and own.rank < primary.rank else None
+        return self._memory.record("received", lsn_behind) >= RECEIVER_STALL_S and lsn_behind is not None
 
     def _await_stream(self) -> State | None:
         if self._server.phase() == STARTING:  # after a rewind

@@ -44,6 +44,7 @@ SET password_encryption = 'scram-sha-256';
 SELECT 'CREATE ROLE {ROLE}' WHERE to_regrole('{ROLE}') IS NULL \gexec
 ALTER ROLE {ROLE} LOGIN REPLICATION PASSWORD '{{password}}';
 GRANT pg_checkpoint, pg_read_all_settings TO {ROLE};
+GRANT CONNECT ON DATABASE postgres TO {ROLE};
 GRANT EXECUTE ON FUNCTION pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean), pg_read_binary_file(text),
     pg_read_binary_file(text, bigint, bigint, boolean) TO {ROLE};
 """

@@ -11,11 +11,11 @@ from ha.cli import database_status
 from ha.cli.database_status import ANSWER_TIMEOUT_S, Facts
 from ha.lib.errors import Error
 from ha.postgresql.positions import parse_lsn
-from ha.postgresql.server import Server, node_names
+from ha.postgresql.queries import WITH_SQL
+from ha.postgresql.server import Server, node_names, output_of
 from ha.root import Root
 
-QUERY = r"""\connect -reuse-previous=on replication=database
-IDENTIFY_SYSTEM \gset
+QUERY = r"""IDENTIFY_SYSTEM \gset
 SELECT json_build_array(NOT pg_is_in_recovery(), :'systemid', :timeline, :'xlogpos',
     CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()::text ELSE :'xlogpos' END,
     split_part(current_setting('server_version'), ' ', 1),
@@ -45,7 +45,7 @@ def show(server: Server, output_as: str) -> None:
         raise Error(f"the cluster has no resource for PostgreSQL {server.name}", "see: ha resource list")
 
     def ask(node: str) -> Answer:
-        return Answer(*json.loads(server.query(QUERY, node, timeout_s=ANSWER_TIMEOUT_S)))
+        return Answer(*json.loads(output_of(server.psql(QUERY, node, WITH_SQL), ANSWER_TIMEOUT_S)))
 
     answers, facts = database_status.ask_all(node_names(database.nodes), ask)
     primary = database.primary_among([node for node, each in answers.items() if each.is_primary])

@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+import json
+
 import pytest
 
 from tests.lab.hosts import wait_until
@@ -80,11 +82,19 @@ def test_a_server_that_answers_is_never_stopped_and_the_status_names_each_cause(
         query(cluster, primary, "SELECT pg_create_physical_replication_slot('backup', true)")
         cluster.run(second, f"echo 'work_mem = plenty' >{SETTINGS}/conf.d/typo.conf")
         await_problem(cluster, primary, "the replay is paused")
+        servers = json.loads(cluster.run(first, "ha-postgresql status --output-as json"))["servers"]
+        assert {each["node"]: each["role"] for each in servers}[primary] == "primary"
+        assert [each["node"] for each in servers if "the replay is paused" in str(each["problem"])] == [first]
         await_problem(cluster, primary, "would lose the replication slot backup")
         await_problem(cluster, primary, 'invalid value for parameter "work_mem"')
         cluster.run(second, f"rm {SETTINGS}/conf.d/typo.conf")
         assert "serializable" not in str(cluster.problems(primary))
         query(cluster, primary, "ALTER ROLE ALL RESET default_transaction_isolation")
+
+        receiver = query(cluster, second, "SELECT pid FROM pg_stat_wal_receiver")
+        cluster.run(second, f"kill -STOP {receiver}")
+        await_problem(cluster, primary, "connected, but receives no WAL")
+        cluster.run(second, f"kill -CONT {receiver}")
 
         for name in (first, second):
             cut_replication(cluster, primary, name)

@@ -30,6 +30,8 @@ class Acceptance(Struct, frozen=True):
     user: str
     accepted_at_s: int
     expires_at_s: int | None = None
+    causes: tuple[str, ...] = ()
+    """Digests of what an agent reported when its warning was accepted. Empty if the acceptance covers any cause."""
 
     def is_expired(self, now_s: int) -> bool:
         return self.expires_at_s is not None and now_s >= self.expires_at_s
@@ -47,7 +49,9 @@ def pair_name(problem_id: str) -> str:
 def pair_value(acceptance: Acceptance) -> str:
     until = "" if acceptance.expires_at_s is None else f" until={acceptance.expires_at_s}"
     subjects = ",".join(map(quoted, acceptance.subjects))
-    return f"{acceptance.id} by={quoted(acceptance.user)} at={acceptance.accepted_at_s}{until} subjects={subjects}"
+    causes = f" causes={','.join(acceptance.causes)}" if acceptance.causes else ""
+    made = f"by={quoted(acceptance.user)} at={acceptance.accepted_at_s}{until}"
+    return f"{acceptance.id} {made} subjects={subjects}{causes}"
 
 
 def accepted_id(value: str) -> str:
@@ -73,7 +77,8 @@ def _parsed(value: str) -> Acceptance | None:
     if not problem_id or not _is_time(at) or not (until is None or _is_time(until)):
         return None
     subjects = tuple(unquote(each) for each in fields.get("subjects", "").split(",") if each)
-    return Acceptance(problem_id, subjects, unquote(fields.get("by", "")), int(at), int(until) if until else None)
+    user, causes = unquote(fields.get("by", "")), tuple(filter(None, fields.get("causes", "").split(",")))
+    return Acceptance(problem_id, subjects, user, int(at), int(until) if until else None, causes)
 
 
 def _is_time(text: str) -> bool:

@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+import hashlib
+import re
 from collections.abc import Iterable, Sequence
 
 from ha.cib.language.acceptances import Acceptance, quoted
@@ -10,9 +12,22 @@ from ha.client.problems import Problem
 from ha.client.status.model import Accepted
 
 
+def causes_of(problem: Problem) -> list[str]:
+    """Return a digest of each part of an agent's warning, because one id stands for all that the agent reports.
+
+    A figure that changes is no new cause. Other warnings have an id for each cause, and need no digest.
+    """
+    if problem.code != "resource-degraded":
+        return []
+    parts = re.sub(r"\d+", "", problem.text.partition(": ")[2]).split("; ")
+    return [hashlib.sha256(part.encode(errors="replace")).hexdigest()[:8] for part in parts]
+
+
 def covers(acceptance: Acceptance, problem: Problem) -> bool:
-    """Return True if the problem is the accepted warning, and has neither become an error nor spread to more nodes."""
+    """Return True if the problem is the accepted warning, and is no error, has no new cause, and has not spread."""
     if problem.id != acceptance.id or problem.severity != "warning":
+        return False
+    if acceptance.causes and not set(causes_of(problem)) <= set(acceptance.causes):
         return False
     return set(map(quoted, problem.subjects)) <= set(map(quoted, acceptance.subjects))
 
