@@ -42,6 +42,8 @@ OPTIONAL_TIMEOUT_S = 10
 """For the answer of a node that the command can do without."""
 LEASE_S = 60
 TURN_POLL_S = 1
+PROBES = 8
+"""A lock has no name while a command takes or releases it. If so many probes find none, release 0.3.0 holds it."""
 
 _PROBE = f"""
 is_held() {{
@@ -250,7 +252,7 @@ def _is_held_by(shell: Shell, node: str, holder: Holder) -> bool:
 
 
 def _probe(shell: Shell, node: str, timeout_s: float) -> _State:
-    for _ in range(2):  # a new holder may be about to write its name
+    for _ in range(PROBES):
         output = shell.run(node, "sh", data=_PROBE.encode(), timeout_s=timeout_s)
         with ClientError.wrapping(msgspec.MsgspecError, Exit.PROTOCOL, f"invalid answer from {node}: "):
             state = msgspec.json.decode(last_line(output), type=_State)
