@@ -141,7 +141,8 @@ class Pacemaker(Heartbeat):
 def running(manager: type[Heartbeat], recipe: Recipe, *, slow_timeouts: bool) -> Iterator[Heartbeat]:
     """`slow_timeouts` gives Heartbeat the deadtime of the lab's tests, for a trial on a busy machine."""
     steps = recipe.module
-    with Machines(manager.image(steps.servers()), 3) as machines, power_switch(machines) as switch:
+    # Under Pacemaker, the recipes' commands know a node only by its host name.
+    with Machines(manager.image(steps.servers()), 3, domain="") as machines, power_switch(machines) as switch:
         switch.boots_machines = False  # A real machine does not boot on the processors of the others.
         cluster = Cluster(machines, switch)
         for machine in machines:

@@ -140,7 +140,7 @@ def running(client_settings: str) -> Iterator[Patroni]:
     """`client_settings` is a connection string with the recipe's timeouts."""
     script = "systemctl disable etcd patroni && pg_dropcluster $(ls /usr/lib/postgresql) main"
     image = images.with_packages(images.debian(), *PACKAGES).extended(f"patroni-empty{images.DEBIAN}", script)
-    with Machines(image, 3) as machines:
+    with Machines(image, 3, domain="") as machines:  # etcd and Patroni name their members after the hosts.
         with ThreadPoolExecutor() as pool:
             list(pool.map(_start, machines))
         patroni = Patroni(machines, client_settings)
