@@ -15,6 +15,9 @@ SETTINGS="--read-only --skip-slave-start --log-slave-updates --gtid-strict-mode 
 --sync-binlog=1 --sync-master-info=1 --innodb-flush-log-at-trx-commit=1 --$MAY_HAVE_LOST --event-scheduler=OFF \
 --rpl-semi-sync-master-enabled=OFF --rpl-semi-sync-master-timeout=$FOREVER_MS --rpl-semi-sync-master-wait-no-slave \
 --rpl-semi-sync-master-wait-point=AFTER_SYNC --rpl-semi-sync-slave-enabled --rpl-semi-sync-slave-kill-conn-timeout=1"
+# They override the defaults that are meant for applications.
+SESSION_SETTINGS="sql_mode = '', autocommit = 1, max_statement_time = 0, sql_select_limit = ~0, sql_big_selects = 1,
+	sql_safe_updates = 0"
 
 # Repeat a command until it succeeds, for at most $1 seconds.
 await() {
@@ -39,7 +42,7 @@ sql() {
 	fi
 	MYSQL_PWD=$password timeout "$sql_timeout_s" "$OCF_RESKEY_client_binary" --no-defaults $login --batch --unbuffered \
 		--default-character-set=utf8mb4 --binary-mode --delimiter=// --skip-print-query-on-error <<END
-SET sql_mode = ''//
+SET $SESSION_SETTINGS//
 $2
 END
 }
@@ -63,9 +66,18 @@ kill_threads() {
 		FOR found IN (SELECT id FROM information_schema.processlist WHERE $1) DO KILL found.id; $2 END FOR; END;"
 }
 
+# Ends a replica's clients if it waits for their locks, as during a dump. Such a replica can neither catch up nor
+# change its source. MariaDB does not show who has a lock. The agent's own sessions are short, and have no database.
+RELEASE_LOCKS="IF @@read_only AND EXISTS (SELECT 1 FROM information_schema.processlist WHERE user = 'system user'
+	AND (state LIKE 'Waiting for % lock'
+		OR id IN (SELECT trx_mysql_thread_id FROM information_schema.innodb_trx WHERE trx_state = 'LOCK WAIT'))) THEN
+	$(kill_threads "id <> CONNECTION_ID() AND user <> 'system user' AND command <> 'Binlog Dump'
+		AND (time >= 1 OR db IS NOT NULL)")
+END IF;"
+
 # An ending I/O thread connects to its source once more, which takes a second if that host is down. If the thread is
 # killed first, the signal of STOP SLAVE interrupts that attempt.
-STOP_RECEIVING="$(kill_threads "command = 'Slave_IO'" 'DO SLEEP(0.01);') STOP SLAVE IO_THREAD;"
+STOP_RECEIVING="$RELEASE_LOCKS $(kill_threads "command = 'Slave_IO'" 'DO SLEEP(0.01);') STOP SLAVE IO_THREAD;"
 
 # Print the state of the server of node $1 as one line, between the statements $2 and $3. If it does not answer, print
 # NAME failed MESSAGE, and fail.
@@ -198,7 +210,7 @@ unmark_when_caught_up() {
 }
 
 has_applied_or_stopped() {
-	inspect "$server" || return 0
+	inspect "$server" "$RELEASE_LOCKS" || return 0
 	holds "$applied,$logged" "$1" || [ "$applying" != Yes ] || is_stuck ||
 		{ [ "$receiving" = Connecting ] && [ "$receive_error" != 0 ]; }
 }

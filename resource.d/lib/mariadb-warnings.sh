@@ -95,8 +95,15 @@ find_unprotected_table() {
 	problem="a crash can lose or damage tables that do not use InnoDB, such as $table: use ALTER TABLE with ENGINE=InnoDB"
 }
 
+# Only root may read these filters.
+find_binlog_filter() {
+	[ -z "$root_refusal" ] && sql "$node" 'SHOW MASTER STATUS' | awk -F '\t' 'NR == 2 && $3 $4 != ""' | grep -q . || return
+	problem="a failover loses the writes that binlog_do_db or binlog_ignore_db leave out: remove those filters"
+}
+
 # All servers report these problems. If they moved with the primary, a roll would stop for them as new ones.
 find_weak_database() {
+	! rarely find_binlog_filter $RARELY_S || return 0
 	! rarely find_unprotected_table $RARELY_S || return 0
 	[ "$servers" = 2 ] || return
 	problem="with only two servers, all commits wait while either is down: add a third node to node_list"

@@ -224,11 +224,6 @@ def test_replication_is_cut_before_the_primary_is_lost() -> None:
         assert_commits_wait(cluster, client, primary)
         cluster.run(ahead, f"ha resource ban mariadb {ahead} --promoted")
         lose(cluster, primary)
-        is_promoting = ["pgrep", "--full", "MariaDBReplication promote"]
-        wait_until(lambda: cluster[behind].run(is_promoting, check=False).stdout, TIMEOUT_S, every=1, what="a promote")
-        wait_until(lambda: "\tNo\tYes\t" in query(cluster, ahead, "SHOW SLAVE STATUS"), TIMEOUT_S, every=1)
-        assert primaries(cluster) == []
-        cluster.run(ahead, "systemctl stop lock")
         client.await_writes()
         assert primaries(cluster) == [behind]
         assert not client.lost()
@@ -368,6 +363,31 @@ def test_refused_logins_and_a_full_server_stop_nothing() -> None:
         query(cluster, primary, "GRANT REPLICATION SLAVE ON *.* TO replication")
         await_no_warning(cluster)
         assert server_pids(cluster) == before
+
+
+@release
+def test_neither_a_lock_on_a_replica_nor_a_default_for_applications_holds_up_a_failover() -> None:
+    with database() as cluster, losing_no_write(cluster) as client:
+        defaults = "sql_select_limit = 1, GLOBAL sql_safe_updates = 1, GLOBAL max_statement_time = 900"
+        for name in cluster.nodes:
+            query(cluster, name, f"SET GLOBAL {defaults}")
+        for lock in ("FLUSH TABLES WITH READ LOCK", "BEGIN; SELECT COUNT(*) FROM shop.numbers LOCK IN SHARE MODE"):
+            await_no_warning(cluster)
+            primary, *replicas = roles(cluster)
+            for name in replicas:
+                cluster.run(name, f"systemd-run --collect mariadb -e '{lock}; DO SLEEP(3600)'")
+                await_threads(cluster, name, "state = 'User sleep'")
+            client.await_writes()
+            lose(cluster, primary)
+            client.await_writes()
+            power_on(cluster, primary)
+
+        primary, replica, _ = roles(cluster)
+        cluster[replica].write("/etc/mysql/conf.d/filter.cnf", "[mysqld]\nbinlog_ignore_db=scratch\n")
+        cluster[primary].write("/etc/mysql/conf.d/client.cnf", f"[client]\nhost={recipe.ADDRESS}\n")
+        cluster.run(replica, "ha-mariadb copy")
+        cluster.run(primary, "rm /etc/mysql/conf.d/client.cnf")
+        await_problem(cluster, replica, f"on {replica}: a failover loses the writes that binlog_do_db")
 
 
 @release

@@ -13,7 +13,10 @@ CLIENT = """#!/bin/sh
 cd "${0%/*}"
 login=root
 for word; do case $word in --host=*) login=${word#*=} ;; esac; done
-! tee -a statements | grep -c information_schema.tables >/dev/null || exit 0
+case $(tee -a statements) in
+*information_schema.tables*) exit 0 ;;
+*'SHOW MASTER STATUS'*) exec cat master-status ;;
+esac
 cat "answer-$login"
 ! grep -q ^ERROR "answer-$login"
 """
@@ -77,6 +80,11 @@ class Servers:
         self.agent.environment["HA_SBIN_DIR"] = str(folder)
         self.set_answers(n1=answer(1, writable=1), n2=answer(2), n3=answer(3))
         self.set_scores(n1="1000", n2="100", n3="100")
+        self.set_binlog_filters("", "")
+
+    def set_binlog_filters(self, only: str, ignored: str) -> None:
+        header = "File\tPosition\tBinlog_Do_DB\tBinlog_Ignore_DB"
+        (self.folder / "master-status").write_text(f"{header}\nbinlog.000001\t4\t{only}\t{ignored}\n")
 
     def set_answers(self, **answers: str) -> None:
         """Set what each node's server answers. That of n2 gives root the same answer, unless `root` has another."""

@@ -123,6 +123,22 @@ def test_each_of_two_servers_warns(servers: Servers) -> None:
     assert "only two servers" in servers.agent.reason
 
 
+@pytest.mark.parametrize(("only", "ignored"), [("shop", ""), ("", "mysql")])
+def test_each_server_reports_a_filter_of_its_binary_log(servers: Servers, only: str, ignored: str) -> None:
+    servers.set_binlog_filters(only, ignored)
+    assert (servers.agent("monitor"), servers.score()) == (DEGRADED, "100")
+    assert "binlog_do_db" in servers.agent.reason
+    servers.make_n2_the_primary()
+    assert servers.agent("monitor") == DEGRADED_PROMOTED
+    assert "binlog_do_db" in servers.agent.reason
+
+
+def test_a_primary_that_was_made_read_only_names_that_setting(servers: Servers) -> None:
+    servers.agent.environment["OCF_RESKEY_CRM_meta_role"] = "Promoted"
+    assert servers.agent("monitor") == 0
+    assert "read_only" in servers.agent.reason
+
+
 def test_a_replaced_program_is_reported(servers: Servers) -> None:
     servers.program.unlink()
     assert (servers.agent("monitor"), servers.score()) == (DEGRADED, "100")

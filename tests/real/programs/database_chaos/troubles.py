@@ -26,6 +26,7 @@ MONITOR_S = 15
 """The longest interval of the recipes' monitors."""
 SILENT_LINK_S = 10
 """After this time, the recipes' servers give up a replication link that is silent."""
+REFUSED_ROLL = "the-roll-is-refused"
 MARGIN_S = 5
 """For a monitor's own run, and for its result to reach the status."""
 
@@ -242,9 +243,10 @@ def roll(trouble: Trouble) -> None:
 
     trouble.record("roll")
     trouble.corrections.append(give_up)
-    tolerance = " || [ $? = 107 ]" * (len(site.nodes) < trouble.database.FEWEST_NODES_FOR_FAILOVER)
-    site.run(site.any_node(), f"ha cluster roll --timeout 2m -- true{tolerance}", 600)
-    trouble.corrections.remove(give_up)
+    tolerance = f" || {{ [ $? = 107 ] && echo {REFUSED_ROLL}; }}"
+    tolerance *= len(site.nodes) < trouble.database.FEWEST_NODES_FOR_FAILOVER
+    if REFUSED_ROLL not in site.run(site.any_node(), f"ha cluster roll --timeout 2m -- true{tolerance}", 600):
+        trouble.corrections.remove(give_up)
 
 
 def fill_pool(trouble: Trouble) -> None:
