@@ -4,7 +4,7 @@
 # Every running server has a promotion score, so the scores also show which servers to ask:
 #
 #   1000       the primary
-#   100, 10    a replica that could take over; 10 if it is slow to apply transactions
+#   100, 10    a replica that could take over; 10 if it is slow to apply transactions, or has to fetch some first
 #   -1         a sound replica that could not take over, because another one is missing or broken
 #   -2         the same, because it cannot log in to another one. It could not follow that one either
 #   -INFINITY  a replica that is broken, catches up, or may lack confirmed writes
@@ -236,7 +236,7 @@ is_promotable() {
 }
 
 rate_without_primary() {
-	local best score=100
+	local best score=100 own_position="$applied"
 	if find_handicap; then
 		degraded -INFINITY "cannot be promoted: $problem"
 		return
@@ -253,9 +253,13 @@ rate_without_primary() {
 		sql "$node" 'START SLAVE SQL_THREAD'
 	fi
 	# The other servers may be starting too.
-	if await 3 is_promotable; then
-		set_score $score
-	else
+	if ! await 3 is_promotable; then
 		degraded -INFINITY "$(why_incomplete)"
+	elif [ "$best" = "$node" ]; then
+		set_score $score
+	elif [ "$(cat "$refused_position" 2>/dev/null)" = "$own_position" ]; then
+		degraded -INFINITY "cannot be promoted: the binary log of $best lacks its position; let another server take over"
+	else
+		set_score 10
 	fi
 }

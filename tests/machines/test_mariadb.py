@@ -335,6 +335,23 @@ def test_a_broken_replica_is_reported_and_copied_again() -> None:
 
 
 @release
+def test_a_preferred_server_that_has_missed_the_binary_logs_gives_way_to_the_others() -> None:
+    with database() as cluster, losing_no_write(cluster) as client:
+        primary, other, outdated = roles(cluster)
+        cluster.run(primary, f"ha node standby {outdated}")
+        client.await_writes()
+        for name in (primary, other):
+            query(cluster, name, "FLUSH LOCAL LOGS; DO SLEEP(3); PURGE BINARY LOGS BEFORE NOW()")
+        cluster.run(primary, f"ha resource stop mariadb && ha node online {outdated}")
+        cluster.run(primary, f"crm_resource --move --resource mariadb-clone --promoted --node {outdated}")
+        cluster.run(primary, "ha resource start mariadb --no-wait")
+        client.await_writes()
+        assert outdated not in primaries(cluster)
+        cluster.run(primary, "ha resource clear mariadb")
+        cluster.run(outdated, "ha-mariadb copy")
+
+
+@release
 def test_refused_logins_and_a_full_server_stop_nothing() -> None:
     with database() as cluster, losing_no_write(cluster) as client:
         primary, replica, _ = roles(cluster)

@@ -106,6 +106,20 @@ def test_a_promotion_withdraws_the_score_of_a_replica_that_has_not_caught_up(ser
     assert (servers.score("n1"), servers.score("n3")) == ("-1", "-1")
 
 
+def test_a_server_that_lacks_writes_is_chosen_last_and_never_again_once_it_cannot_fetch_them(servers: Servers) -> None:
+    behind = {"applied": "0-1-5", "logged": "0-1-5", "Gtid_IO_Pos": "0-1-5", "Slave_IO_Running": "No"}
+    servers.set_scores(n1="100")
+    servers.set_answers(n1=answer(1), n2=answer(2, **behind))
+    assert (servers.agent("monitor"), servers.score()) == (0, "10")
+    servers.set_answers(n2=answer(2, **behind, Last_IO_Errno=1236))
+    assert servers.agent("promote") == 1
+    servers.set_answers(n2=answer(2, **behind))
+    assert (servers.agent("monitor"), servers.score()) == (DEGRADED, "-INFINITY")
+    assert "lacks its position" in servers.agent.reason
+    servers.set_answers(n2=answer(2, Slave_IO_Running="No"))
+    assert (servers.agent("monitor"), servers.score()) == (0, "100")
+
+
 @pytest.mark.parametrize("state", [{"clients": 0}, {"waiting": 1}], ids=str)
 def test_a_primary_whose_commits_wait_is_unavailable(servers: Servers, state: dict[str, int]) -> None:
     servers.make_n2_the_primary()
