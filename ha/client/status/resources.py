@@ -15,7 +15,7 @@ from ha.client.status.remote_nodes import explained_connections, is_implicit
 from ha.pe.core.check_retries import check_ban
 from ha.pe.core.configuration.resources import target_role
 from ha.pe.core.kinds.clone import Clone
-from ha.pe.core.status.failcounts import fail_count, has_fail_counts
+from ha.pe.core.status.failcounts import fail_count, failed_tasks, has_fail_counts, history_name
 from ha.pe.degradations import degradations
 from ha.pe.model.cluster import Cluster, Node, Resource
 from ha.pe.model.roles import Role
@@ -158,13 +158,19 @@ def _missing(statuses: Sequence[ResourceStatus]) -> Iterator[Problem]:
 def _failures(cluster: Cluster, skipped: Collection[str]) -> Iterator[Problem]:
     """Yield one problem for each operation of a resource that has failed."""
     failed: dict[tuple[str, str], dict[str, set[Node]]] = {}
+    with_reason = {(each.resource_id, each.node) for each in cluster.failed if not is_degraded(each.element)}
     for failure in cluster.failed:
-        if failure.resource_id in skipped or is_degraded(failure.element):
+        if failure.resource_id in skipped:
             continue
         resource = cluster.find(failure.resource_id)
         name = failure.resource_id if resource is None else resource.xml_id
-        by_reason = failed.setdefault((name, str(failure.element.get("operation"))), {})
-        by_reason.setdefault(reason_of(failure), set()).add(failure.node)
+        if not is_degraded(failure.element):
+            by_reason = failed.setdefault((name, str(failure.element.get("operation"))), {})
+            by_reason.setdefault(reason_of(failure), set()).add(failure.node)
+        elif resource is not None and (failure.resource_id, failure.node) not in with_reason:
+            # A degraded result takes the place of the last failure, of which only the fail count remains.
+            for task in failed_tasks(failure.node, history_name(resource)):
+                failed.setdefault((name, task), {}).setdefault("the log has the reason", set()).add(failure.node)
     for (name, task), by_reason in failed.items():
         places = "; and ".join(f"on {_listed(cluster, nodes)}: {reason}" for reason, nodes in by_reason.items())
         where = set[Node]().union(*by_reason.values())

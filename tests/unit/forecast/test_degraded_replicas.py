@@ -37,6 +37,14 @@ def test_a_lasting_problem_outlives_the_failure_timeout(short_path):
     assert "resource-unavailable:db,n1" in [each.id for each in cluster.status(now_s=NOW_S + 3600).problems]
 
 
+def test_a_degraded_result_does_not_hide_an_earlier_failure(short_path):
+    cluster = report(database(short_path), "n1", "the archive is behind")
+    assert "operation-failed" not in [each.code for each in cluster.status().problems]
+    cluster.cib.set_transient(cluster.cib.node_state("n1"), "fail-count-db#monitor_10000", "1")
+    (failure,) = (each for each in cluster.status().problems if each.code == "operation-failed")
+    assert failure.text == "monitor of db failed on n1: the log has the reason"
+
+
 def test_the_warning_about_a_standby_quotes_the_replica(short_path):
     cluster = lonely_replica(short_path)
     assert cluster.warnings()["failover-suspended:n3"].startswith(

@@ -60,6 +60,13 @@ def has_fail_counts(node: Node) -> bool:
     return any(name.startswith("fail-count-") for name in node.attributes)
 
 
+def failed_tasks(node: Node, history_id: str) -> list[str]:
+    """Return the operations for which the node has a fail count of the resource, such as "monitor"."""
+    prefix = f"fail-count-{history_id}#"
+    counted = (name for name, value in node.attributes.items() if name.startswith(prefix) and scores.parse(value))
+    return sorted({name.removeprefix(prefix).rpartition("_")[0] for name in counted})
+
+
 def fail_count(
     node: Node,
     resource: Resource,
