@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from msgspec import Struct
 
-from ha.postgresql.health import listens_everywhere
+from ha.postgresql.health import is_address, listens_everywhere
 from ha.postgresql.settings import TRUE
 
 AGENT_SETTINGS = ("primary_conninfo", "synchronous_standby_names")
@@ -188,11 +188,18 @@ def _lines(source: Source) -> Iterator[Finding]:
         elif name == "primary_slot_name" and line.value:
             yield Finding(f"{where}, so a replica cannot follow a primary that lacks this slot", everywhere)
         elif name == "listen_addresses" and is_read_late and not listens_everywhere(line.value):
-            yield Finding(f"{where}, so the other nodes and the floating address may not reach the server", everywhere)
+            text = f"{where}, so the other nodes and the floating address may not reach the server"
+            yield Finding(text, everywhere, is_refusal=source.is_copied(name) and _fits_one_node(line.value))
         elif name == "wal_log_hints" and is_read_late and line.value.lower() not in TRUE:
             yield Finding(f"{where}, so a crashed primary cannot be rewound without data checksums", everywhere)
         elif name == "restart_after_crash" and is_read_late and line.value.lower() in TRUE:
             yield Finding(f"{where}, so a crash of the primary may not lead to a failover", everywhere)
+
+
+def _fits_one_node(listen_addresses: str) -> bool:
+    """A host name may stand for another address on each node, but a single IP address cannot."""
+    listed = {each.strip() for each in listen_addresses.split(",")} - {"localhost", "127.0.0.1", "::1"}
+    return len(listed) <= 1 and all(map(is_address, listed))
 
 
 def _contents(source: Source) -> Iterator[Finding]:

@@ -99,10 +99,15 @@ def listens_everywhere(listen_addresses: str) -> bool:
     return not {"*", "0.0.0.0", "::"}.isdisjoint(map(str.strip, listen_addresses.split(",")))
 
 
+def is_address(host: str) -> bool:
+    """Return False for a host name."""
+    return bool(re.fullmatch(r"[\d.]*|.*:.*", host))
+
+
 def warnings_of_addresses(listen_addresses: str, node: str, floating: Iterable[str]) -> Iterator[str]:
     """Name the floating addresses that the server does not listen on. An unknown host name may stand for one."""
     listed = {each.strip() for each in listen_addresses.split(",")}
-    if all(re.fullmatch(r"[\d.]*|.*:.*", each) for each in listed - {"localhost", node}):
+    if all(map(is_address, listed - {"localhost", node})):
         for address in sorted(set(floating) - listed):
             yield f"clients cannot reach the server at {address}; set listen_addresses = '*', and restart it"
 
@@ -136,10 +141,12 @@ def warnings_of_replica(state: State, health: Health, host: Host, stalled_s: flo
             yield f"the unused slot {slot.name} holds WAL; run there: SELECT pg_drop_replication_slot('{slot.name}')"
 
 
-def outages_of_primary(health: Health, host: Host, *, is_unconfirmed: bool, was_unconfirmed: bool) -> Iterator[str]:
+def outages_of_primary(
+    health: Health, host: Host, *, is_unconfirmed: bool, was_unconfirmed: bool, remedy: str = ""
+) -> Iterator[str]:
     """A replica may be about to connect, so one look is enough only if a commit has waited for a while."""
     if is_unconfirmed and (was_unconfirmed or health.commit_wait_s >= COMMIT_WAIT_S):
-        yield f"{UNAVAILABLE}all commits wait, because no replica confirms them"
+        yield f"{UNAVAILABLE}all commits wait, because no replica confirms them{remedy and f'; {remedy}'}"
     if host.unwritable:
         yield f"{UNAVAILABLE}the primary cannot write, because {host.unwritable}"
 

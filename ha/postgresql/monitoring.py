@@ -87,8 +87,11 @@ class Monitor:
         # The review may have changed whether commits wait.
         is_unconfirmed = health.is_unconfirmed(state.settings, senders) and not self._primary.commits_alone()
         was_unconfirmed = self._memory.record("unconfirmed", is_unconfirmed) > 0
+        # During a maintenance, a primary is not notified of the end of its only replica.
+        remedy = f"if the other server is stopped or fenced, run: {self._cluster.marking_command}"
+        remedy = remedy if len(self._cluster.nodes) == 2 else ""
         yield from health.outages_of_primary(
-            found, host, is_unconfirmed=is_unconfirmed, was_unconfirmed=was_unconfirmed
+            found, host, is_unconfirmed=is_unconfirmed, was_unconfirmed=was_unconfirmed, remedy=remedy
         )
         if problem:
             yield str(problem)

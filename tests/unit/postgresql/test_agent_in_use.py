@@ -55,6 +55,15 @@ def test_a_problem_is_reported_with_its_cause_stops_nothing_and_is_forgotten(nod
     assert {each.action for each in manager.results} == {"monitor"} and not manager.failures()
 
 
+@pytest.mark.parametrize("size", [2, 3])
+def test_only_the_primary_of_a_pair_names_the_mark_as_a_remedy_for_waiting_commits(size):
+    manager = running_cluster(size)
+    CHANGES["cut"](manager.world["n1"])
+    manager.run(60)
+    assert "all commits wait" in manager.monitors["n1"].reason
+    assert ("-sole-copy --update true" in manager.monitors["n1"].reason) == (size == 2)
+
+
 def test_a_replica_that_rejects_every_query_runs_on_and_can_be_restarted():
     manager = running_cluster()
     manager.world["n2"].rejects_queries = True

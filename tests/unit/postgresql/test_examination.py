@@ -84,7 +84,9 @@ def test_a_source_that_could_not_be_started_or_copied_is_refused():
         ("primary_conninfo", "", f"{CONFIG}/conf.d/zz-heartbeat-role.conf", None),
         ("recovery_min_apply_delay", "1h", MAIN, "delays every failover"),
         ("primary_slot_name", "old", AUTO, "lacks this slot"),
-        ("listen_addresses", "192.0.2.1", AUTO, "may not reach"),
+        ("listen_addresses", "192.0.2.1, 192.0.2.2", AUTO, "may not reach"),
+        ("listen_addresses", "this-host", AUTO, "may not reach"),
+        ("listen_addresses", "192.0.2.1", f"{CONFIG}/conf.d/own.conf", "may not reach"),
         ("listen_addresses", "::1, 0.0.0.0", AUTO, None),
         ("listen_addresses", "localhost", MAIN, None),  # The set-up's own file overrides it.
         ("wal_log_hints", "OFF", AUTO, "cannot be rewound"),
@@ -99,6 +101,11 @@ def test_a_line_of_the_configuration(name, value, file, text):
     else:
         assert_only(findings, text, WARNS)
         assert f"{name} is set in {file}" in findings[0].text
+
+
+def test_one_address_is_refused_if_the_replicas_would_get_it_with_the_data():
+    (finding,) = examine_source(source(lines={"listen_addresses": Line("localhost, 192.0.2.1", AUTO)}), [], 1)
+    assert finding.is_refusal
 
 
 @pytest.mark.parametrize(
