@@ -510,6 +510,19 @@ def test_two_nodes_lose_no_write_and_are_never_called_well() -> None:
             assert not client.lost()
             power_on(cluster, first)
 
+        # The only replica breaks while an event writes.
+        primary, broken = roles(cluster)
+        query(cluster, broken, "CREATE DATABASE only_here")
+        await_problem(cluster, primary, f"run on {broken}: ha-mariadb copy")
+        query(cluster, broken, "STOP SLAVE")
+        await_problem(cluster, primary, "no write is confirmed")
+        cluster[primary].write("/etc/mysql/mariadb.conf.d/99-no-events.cnf", "[mysqld]\nevent_scheduler=OFF\n")
+        crash_replica(cluster, primary)
+        wait_until(lambda: primaries(cluster), TIMEOUT_S, every=1, what="a primary")
+        copied = cluster[broken].run("ha-mariadb copy", timeout=TIMEOUT_S)
+        assert "has no replica" in copied.stderr
+        await_healthy(cluster)
+
 
 @release
 def test_a_cluster_of_release_0_4_is_upgraded_by_a_roll() -> None:
