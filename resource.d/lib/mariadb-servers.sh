@@ -79,6 +79,18 @@ END IF;"
 # killed first, the signal of STOP SLAVE interrupts that attempt.
 STOP_RECEIVING="$RELEASE_LOCKS $(kill_threads "command = 'Slave_IO'" 'DO SLEEP(0.01);') STOP SLAVE IO_THREAD;"
 
+# End the primary's connections to replicas that have not answered five retransmissions, which take 6 s. If such a
+# replica returned first, MariaDB would admit no login until the next retransmission, and might then hang for good.
+drop_silent_replicas() {
+	local port ports=''
+	for port in $(cat /proc/net/tcp* | awk -v own="$(printf ':%04X$' "$OCF_RESKEY_replication_port")" '
+		$2 ~ own && $4 == "01" && $7 "" >= "00000005" { sub(/.*:/, "", $3); print $3 }'); do
+		ports="$ports${ports:+, }$((0x$port))"
+	done
+	[ -z "$ports" ] ||
+		sql "$node" "$(kill_threads "command = 'Binlog Dump' AND SUBSTRING_INDEX(host, ':', -1) IN ($ports)")"
+}
+
 # Print the state of the server of node $1 as one line, between the statements $2 and $3. If it does not answer, print
 # NAME failed MESSAGE, and fail.
 state_of() {

@@ -510,6 +510,15 @@ def test_two_nodes_lose_no_write_and_are_never_called_well() -> None:
             assert not client.lost()
             power_on(cluster, first)
 
+            # The connection to a lost replica must end before that returns, or the primary would hang.
+            primary, replica = roles(cluster)
+            before = cluster.run(primary, "cat /run/mysqld/mysqld.pid")
+            lose(cluster, replica)
+            await_problem(cluster, primary, "no replica is connected")
+            power_on(cluster, replica)
+            client.await_writes()
+            assert cluster.run(primary, "cat /run/mysqld/mysqld.pid") == before
+
         # The only replica breaks while an event writes.
         primary, broken = roles(cluster)
         query(cluster, broken, "CREATE DATABASE only_here")
