@@ -373,7 +373,7 @@ def test_a_failover_is_watched_and_undone_by_a_confirmed_plan(console, page):
     expect(dialog).to_contain_text("Done")
     button(dialog, "Close").click()
     expect(link(node(page, "n1"), "vip")).to_be_visible()
-    expect(button(page, "Actions for web")).to_be_focused()
+    expect(button(node(page, "n1"), "Actions for web")).to_be_focused()
 
 
 @pytest.mark.release  # The gate shows stale data while mgmtd is frozen, and a stream that loses its node.
