@@ -83,6 +83,7 @@ STOP_RECEIVING="$RELEASE_LOCKS $(kill_threads "command = 'Slave_IO'" 'DO SLEEP(0
 # replica returned first, MariaDB would admit no login until the next retransmission, and might then hang for good.
 drop_silent_replicas() {
 	local port ports=''
+	# shellcheck disable=SC2013  # Each line is one word.
 	for port in $(cat /proc/net/tcp* | awk -v own="$(printf ':%04X$' "$OCF_RESKEY_replication_port")" '
 		$2 ~ own && $4 == "01" && $7 "" >= "00000005" { sub(/.*:/, "", $3); print $3 }'); do
 		ports="$ports${ports:+, }$((0x$port))"
