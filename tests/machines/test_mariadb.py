@@ -397,9 +397,14 @@ def test_neither_a_lock_on_a_replica_nor_a_default_for_applications_holds_up_a_f
             client.await_writes()
             lose(cluster, primary)
             client.await_writes()
+            (successor,) = primaries(cluster)
+            assert successor in replicas
             power_on(cluster, primary)
 
         primary, replica, _ = roles(cluster)
+        for name in cluster.nodes:  # The limit would also hide the client's own rows.
+            query(cluster, name, "SET GLOBAL sql_select_limit = DEFAULT")
+        assert not client.lost()
         cluster[replica].write("/etc/mysql/conf.d/filter.cnf", "[mysqld]\nbinlog_ignore_db=scratch\n")
         cluster[primary].write("/etc/mysql/conf.d/client.cnf", f"[client]\nhost={recipe.ADDRESS}\n")
         cluster.run(replica, "ha-mariadb copy")
@@ -468,7 +473,8 @@ def test_the_routine_of_an_administrator() -> None:
                 assert {query(cluster, name, "SELECT @@max_connections") for name in cluster.nodes} == {value}
 
             cluster.run_on_all("cd /usr/sbin && cp -a mariadbd new && mv new mariadbd")
-            await_problem(cluster, primary, "still runs its old version")
+            for name in cluster.nodes:  # The roll would stop for a warning that appears after its start.
+                await_problem(cluster, primary, f"on {name}: the server still runs its old version")
             recipe.reader(cluster).follow(between(UPGRADE, ""))
             await_no_warning(cluster)
             await_event_on(cluster, await_healthy(cluster))
