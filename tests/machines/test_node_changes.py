@@ -27,6 +27,10 @@ REJECTED = f"(bad packet|Packet rejected|Unable to decrypt).* {NET}.3\\b"
 NEW_ADDRESS = f"{NET}.44"
 
 
+def assert_ready(output):
+    assert READY in output, output  # the gate's summary quotes the last lines, which name the problems
+
+
 class Story:
     def __init__(self, cluster, client):
         self.cluster, self.client = cluster, client
@@ -66,7 +70,8 @@ class Story:
         option = "--yes" if is_fenced else "--no-fence-test"
         output = self.run(f"ha cluster add-node {node}={self.cluster[node].address} {option}")
         self.machine_of[node] = node
-        assert (f"the fencing has rebooted {node}" in output) == is_fenced and READY in output
+        assert (f"the fencing has rebooted {node}" in output) == is_fenced
+        assert_ready(output)
 
     def lose(self, node):
         """Cut the power of a node that serves the page. Its machine stays off."""
@@ -146,7 +151,8 @@ def replace(story, node):
     story.point_device(node)
     story.cluster.to_be_fenced.append("n4")
     output = story.run(f"ha cluster replace-node {node}={story.cluster['n4'].address} --yes")
-    assert f"the fencing has rebooted {node}" in output and READY in output
+    assert f"the fencing has rebooted {node}" in output
+    assert_ready(output)
     story.machine_of[node] = "n4"
     story.point(node, story.cluster["n4"].address)
 
@@ -171,7 +177,7 @@ def change_address_of_n3(story):
     story.serve_from("n3")
     story.run(f"sysctl -q net.ipv4.conf.eth0.promote_secondaries=1; ip address add {NEW_ADDRESS}/24 dev eth0", "n3")
     with story.moving():
-        assert READY in story.run(f"ha cluster replace-node n3={NEW_ADDRESS} --yes")
+        assert_ready(story.run(f"ha cluster replace-node n3={NEW_ADDRESS} --yes"))
     story.run(f"ip address delete {story.cluster['n4'].address}/24 dev eth0", "n3")
     story.point("n3", NEW_ADDRESS)
     story.serve_from("n3")
@@ -227,7 +233,7 @@ def test_a_cluster_grows_has_a_node_replaced_and_readdressed_and_shrinks(layer, 
             let_the_device_boot_the_former_n3(story)
         replace(story, "n3")
         change_address_of_n3(story)
-        assert READY in remove(story, "n3")
+        assert_ready(remove(story, "n3"))
         story.cut_power_of_server()
         if is_extended:
             story.serve_from("n2")
@@ -251,7 +257,7 @@ def test_three_nodes_become_a_pair_without_an_arbiter_whose_lost_node_is_replace
         story = Story(cluster, client)
         story.machine_of = {name: name for name in cluster.nodes}
         story.serve_from("n3")
-        assert READY in remove(story, "n3")
+        assert_ready(remove(story, "n3"))
         story.lose("n2")
         story.point("n2", cluster["n4"].address)
         story.point_device("n2")
@@ -261,7 +267,7 @@ def test_three_nodes_become_a_pair_without_an_arbiter_whose_lost_node_is_replace
                 f"rm -f out; {command} >out & until grep -q '{line}' out; do sleep 0.1; done; sleep 0.5; kill -9 $!"
             )
         cluster.to_be_fenced.append("n4")
-        assert READY in story.run(command)
+        assert_ready(story.run(command))
         story.machine_of["n2"] = "n4"
         story.cut_power_of_server()
         story.check_gaps()
