@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """connectd's TLS adapter, against servers on loopback."""
 
+import contextlib
 import datetime
 import os
 import queue
@@ -33,7 +34,7 @@ from ha.remote.model.channel import (
     Write,
 )
 from ha.root import Root
-from tests.real.support.psk_server import Driver, PskPeer, serving, why_no_gnutls
+from tests.real.support.psk_server import TIMEOUT_MS, Driver, PskPeer, serving, why_no_gnutls
 
 pytestmark = pytest.mark.skipif(bool(why_no_gnutls()), reason=why_no_gnutls() or "-")
 
@@ -212,6 +213,18 @@ def test_a_peer_that_does_not_read_overflows_the_queue(driver, finished):
         assert_failed(driver.wait(read), "overflow", "is not reading")
 
 
+def connected_ports():
+    """Return the peers' ports of this process's sockets. The servers' threads open and close others meanwhile."""
+    ports = set()
+    for descriptor in os.listdir("/proc/self/fd"):
+        with contextlib.suppress(OSError):  # it has been closed, or is not connected
+            if os.readlink(f"/proc/self/fd/{descriptor}").startswith("socket:"):
+                with socket.socket(fileno=os.dup(int(descriptor))) as copy:
+                    if copy.family != socket.AF_UNIX:
+                        ports.add(copy.getpeername()[1])
+    return ports
+
+
 def test_close_ends_a_pending_open_or_read_and_leaks_nothing(driver, finished):
     with serving(lambda _: finished.wait()) as silent, serving(echo()) as port:
         opening = driver.begin(Open(1, "127.0.0.1", silent, 20_000))
@@ -219,11 +232,14 @@ def test_close_ends_a_pending_open_or_read_and_leaks_nothing(driver, finished):
         driver.do(Close(2))
         driver.open(port, 3)
         read = driver.begin(Read(3))
-        before = len(os.listdir("/proc/self/fd"))
+        deadline = driver.loop.now() + TIMEOUT_MS
+        while not {silent, port} <= connected_ports():
+            assert driver.loop.now() < deadline, "the first channel has not connected"
+            driver.turn()
         for channel in (1, 3, 3):
             assert driver.do(Close(channel)) == Done()
         assert [driver.wait(each).cause for each in (opening, unprepared, read)] == ["closed"] * 3
-        assert len(os.listdir("/proc/self/fd")) <= before - 2
+        assert connected_ports().isdisjoint({silent, port})
 
 
 def test_close_resets_the_connection_so_that_nothing_is_retransmitted(driver):
