@@ -25,6 +25,15 @@ NSSDB = "/etc/corosync/qdevice/net/nssdb"
 QNETD_NSSDB = "/etc/corosync/qnetd/nssdb"
 REJECTED = f"(bad packet|Packet rejected|Unable to decrypt).* {NET}.3\\b"
 NEW_ADDRESS = f"{NET}.44"
+QDEVICE_DROP_IN = "/etc/systemd/system/corosync-qdevice.service.d/late.conf"
+LATE_QDEVICE = """
+echo >>/root/qdevice-starts
+if [ "$(wc -l </root/qdevice-starts)" = 2 ]; then
+    until crm_mon -1 | grep -q 'Online:.* n3'; do sleep 0.5; done
+    sleep 2
+fi
+exec corosync-qdevice -f
+"""
 
 
 def assert_ready(output):
@@ -146,6 +155,16 @@ def add_quorum_device(story):
     story.run("until corosync-quorumtool | grep -q 'Total votes: *3'; do sleep 0.2; done")
 
 
+def delay_the_vote_after_the_fencing(machine):
+    """Let the machine's second corosync-qdevice connect only after the standby of n3 has ended.
+
+    After a quick reboot, corosync-qnetd rejects a node until its former connection times out, which can be as late.
+    """
+    machine.write("/root/late-qdevice", LATE_QDEVICE)
+    machine.write(QDEVICE_DROP_IN, "[Service]\nType=simple\nExecStart=\nExecStart=/bin/sh /root/late-qdevice\n")
+    machine.run("systemctl daemon-reload")
+
+
 def replace(story, node):
     """Put the machine n4 in the place of this lost node."""
     story.point_device(node)
@@ -184,7 +203,8 @@ def change_address_of_n3(story):
 
 
 def logins_on(story, node):
-    return int(story.run("journalctl --sync; journalctl -u ssh | grep Accepted | wc -l", node))
+    """Count in the whole journal: journald may file a line under the login's session, to which its sender has moved."""
+    return int(story.run("journalctl --sync; journalctl | grep 'sshd.*: Accepted' | wc -l", node))
 
 
 def remove(story, node):
@@ -231,6 +251,8 @@ def test_a_cluster_grows_has_a_node_replaced_and_readdressed_and_shrinks(layer, 
         story.lose("n3")
         if is_extended:
             let_the_device_boot_the_former_n3(story)
+        else:
+            delay_the_vote_after_the_fencing(story.cluster["n4"])
         replace(story, "n3")
         change_address_of_n3(story)
         assert_ready(remove(story, "n3"))

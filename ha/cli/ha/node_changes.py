@@ -37,7 +37,7 @@ from ha.rmd.io.mode import haresources_mode
 from ha.root import Root
 
 READINESS_WAIT_S = 20
-"""How long the checks of a node that has just joined may take."""
+"""How long a node that has just joined may take to answer, to get the quorum device's vote, and to be checked."""
 _READINESS: dict[Readiness, terminal.Styled] = {
     "ready": terminal.Styled("The cluster is ready: every service would survive the loss of any one node.", "good"),
     "not-ready": terminal.Styled("The cluster is not ready for the loss of a node.", "warning"),
@@ -198,7 +198,7 @@ def _show_readiness(root: Root, shell: Shell) -> None:
     def is_pending() -> bool:
         nonlocal status
         status = read_status(root)
-        return status.readiness == "unknown" and not _is_single(status)
+        return status.readiness != "ready" and not _is_single(status)
 
     with terminal.progress("checking the cluster's readiness"):
         wait_while(is_pending, READINESS_WAIT_S, poll_s=1)
