@@ -165,13 +165,19 @@ def test_a_node_without_quorum_can_shut_down(site, state):
 
 
 @pytest.mark.heavy
-def test_a_new_node_joins_in_standby(site):
+@pytest.mark.parametrize("cib_step_us", [0, 50_000])
+def test_a_new_node_joins_in_standby_and_is_not_fenced(site, cib_step_us):
+    """With a slow cib, the DC's wait for joins ends before the DC has loaded the CIB."""
     cluster = site()
     cluster.power_off("n1")
     cluster.settle()
     assert cluster.change_nodes("delete", "n1", "n2") == "done"
     assert cluster.change_nodes("add", "n1", "n2") == "done"
     cluster.start_state = "standby"
+    for node in NODES:
+        cluster.slow_down(node, "cib", Slowness(step_us=cib_step_us))
     cluster.start(["n1"])
+    boot = cluster.node("n1").boot
     cluster.settle()
+    assert cluster.node("n1").powered and cluster.node("n1").boot == boot
     assert (cluster.standby(), "n1" in cluster.starts.nodes) == ((["on"], []), False)

@@ -166,6 +166,8 @@ class Dc:
     def finish_step(self) -> None:
         """Write what the step has changed, and only then send the actions and start the run that depend on it."""
         if self.cib.is_ready:
+            if self.joins.take_expired_wait():  # the scheduler would fence a new member that has no state
+                self._show_slow_members_as_joining()
             self.proof.review()
             self.fenced_peer.review()
             if self.returning.review():
@@ -522,7 +524,5 @@ class Dc:
             self.joins.resend_acks()
         elif timer == "join/next" and self.cib.is_loaded:
             self._take_in_deferred()
-        elif timer == "join/wait" and self.cib.is_loaded:
-            self._show_slow_members_as_joining()
         elif owner == "grace" and self.cib.is_loaded:
             self.recovery.review()

@@ -55,7 +55,8 @@ class Joins:
         self._context, self._membership, self._role = context, membership, role
         self.joiners: dict[str, Joiner] = {}
         self.deadline: Instant = 0
-        """When scheduling stops waiting for members."""
+        """When scheduling stops waiting for members. Its timer only causes a step."""
+        self._is_wait_pending = False
         self._deferred: dict[str, JoinConfirm] = {}
         """Confirmations that arrived before the CIB was loaded, and those of postponed nodes."""
         self.postponed: set[str] = set()
@@ -86,8 +87,15 @@ class Joins:
     def on_elected(self) -> None:
         self.joiners = {node: each for node, each in self.joiners.items() if node in self._membership.members}
         self._deferred = {}
-        self.deadline = self._context.now + JOIN_WAIT_MS
+        self.deadline, self._is_wait_pending = self._context.now + JOIN_WAIT_MS, True
         self._context.arm_at("join/wait", self.deadline)
+
+    def take_expired_wait(self) -> bool:
+        """Return True once for each election, at the first call after the deadline."""
+        has_expired = self._is_wait_pending and self._context.now >= self.deadline
+        if has_expired:
+            self._is_wait_pending = False
+        return has_expired
 
     def drop(self, nodes: Iterable[str]) -> None:
         """Make these nodes join again, with their whole history."""
