@@ -14,6 +14,7 @@ import pytest
 from tests.documents import REPOSITORY, blocks
 from tests.lab.hosts import now, wait_until
 from tests.lab.machines import images
+from tests.lab.machines.late_workers import delay_worker
 from tests.lab.machines.machine import NET
 from tests.machines import page
 from tests.machines.cases import LAYERS
@@ -165,14 +166,6 @@ def delay_the_vote_after_the_fencing(machine):
     machine.run("systemctl daemon-reload")
 
 
-def delay_workers(machine):
-    """Let the DC load the CIB after its wait for joins has ended, and let this machine's node join later still."""
-    for package, seconds in (("cib", 2), ("lrm", 4)):
-        path = f"/usr/lib/ha/lib/python3*/site-packages/ha/{package}/daemon.py"
-        edit = f"s/^def main(.*/&\\n    import time; time.sleep({seconds})/"
-        machine.run(f"sed -i '{edit}' {path} && grep -q time.sleep {path}")
-
-
 def replace(story, node):
     """Put the machine n4 in the place of this lost node."""
     story.point_device(node)
@@ -272,7 +265,9 @@ def test_a_cluster_grows_has_a_node_replaced_and_readdressed_and_shrinks(layer, 
 
 def test_one_node_on_the_built_in_layer_gets_a_partner_that_is_lost_replaced_and_removed():
     with story_from_one_node("heartbeat") as story:
-        delay_workers(story.cluster["n2"])
+        # The DC's wait for joins ends before it has loaded the CIB, and n2 joins later still.
+        delay_worker(story.cluster["n2"], "cib", 2)
+        delay_worker(story.cluster["n2"], "lrm", 4)
         story.add("n2", is_fenced=False)
         story.lose("n2")
         replace(story, "n2")
