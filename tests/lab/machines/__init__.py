@@ -12,5 +12,6 @@ machine       a machine, and a lab of machines
 power_switch  an APC power switch for the stock fence_apc, which really cuts the machines' power
 watchdogs     stand-ins for watchdogs, which really cut the power of a machine that stops feeding its own
 slow_loading  a fault: rmd is slow to load its code in a reload
+late_workers  a fault: a worker starts late
 enter-root    mounts a root directory, then boots systemd or runs a build script in it
 """
