@@ -128,8 +128,9 @@ def test_keepalives_disturb_neither_a_silent_step_nor_the_next(shell, n2, monkey
 
 def test_a_late_answer_is_not_taken_for_that_of_the_next_step(shell):
     shell.reach("n2")
+    late = b'until [ -e go ] || [ ! -d "$PWD" ]; do sleep 0.1; done; echo late'  # it ends with the test's folder too
     with pytest.raises(ClientError, match=r"no answer within 0\.2 s"):
-        shell.run("n2", "sh", data=b"until [ -e go ]; do sleep 0.1; done; echo late", timeout_s=0.2)
+        shell.run("n2", "sh", data=late, timeout_s=0.2)
     assert shell.run("n2", "sh", data=b"touch go; echo next").endswith(b"next\n")
 
 
