@@ -22,7 +22,7 @@ from tests.machines.recipes import await_no_warning, holders, in_use, text_in_re
 from tests.machines.witness import logged_events
 from tests.real.support.false_alarms import assert_no_false_alarm
 
-# The gate has the first story, and loses a primary whose replicas differ in tests/peers/manual/test_databases.py.
+# The gate also loses a primary whose replicas differ, in tests/peers/manual/test_databases.py.
 release = pytest.mark.release
 
 WRITE_EVERY_S = 0.25
@@ -382,7 +382,6 @@ def test_refused_logins_and_a_full_server_stop_nothing() -> None:
         assert server_pids(cluster) == before
 
 
-@release
 def test_neither_a_lock_on_a_replica_nor_a_default_for_applications_holds_up_a_failover() -> None:
     with database() as cluster, losing_no_write(cluster) as client:
         defaults = "sql_select_limit = 1, GLOBAL sql_safe_updates = 1, GLOBAL max_statement_time = 900"
@@ -496,7 +495,6 @@ def test_the_routine_of_an_administrator() -> None:
         await_no_warning(cluster)
 
 
-@release
 def test_two_nodes_lose_no_write_and_are_never_called_well() -> None:
     with in_use(images.with_product(recipe.servers()), 2) as cluster:
         cluster.switch.boots_machines = False

@@ -204,7 +204,7 @@ def change_address_of_n3(story):
 
 
 def logins_on(story, node):
-    """Count in the whole journal: journald may file a line under the login's session, to which its sender has moved."""
+    """Count sshd's logins in the whole journal. A late journald files them under the session's unit, not under ssh."""
     return int(story.run("journalctl --sync; journalctl | grep 'sshd.*: Accepted' | wc -l", node))
 
 
@@ -269,10 +269,12 @@ def test_one_node_on_the_built_in_layer_gets_a_partner_that_is_lost_replaced_and
         delay_worker(story.cluster["n2"], "cib", 2)
         delay_worker(story.cluster["n2"], "lrm", 4)
         story.add("n2", is_fenced=False)
+        assert story.cluster.switch.fenced == [], "a node that joins slowly is not fenced"
         story.lose("n2")
         replace(story, "n2")
         story.serve_from("n2")
         remove(story, "n2")
+        assert story.cluster.switch.fenced == ["n2", "n4"]
 
 
 # In the gate, the previous test replaces a node of such a pair, and tests/unit/nodes interrupts the commands.
