@@ -79,15 +79,34 @@ END IF;"
 # killed first, the signal of STOP SLAVE interrupts that attempt.
 STOP_RECEIVING="$RELEASE_LOCKS $(kill_threads "command = 'Slave_IO'" 'DO SLEEP(0.01);') STOP SLAVE IO_THREAD;"
 
-# End the primary's connections to replicas that have not answered five retransmissions, which take 6 s. If such a
-# replica returned first, MariaDB would admit no login until the next retransmission, and might then hang for good.
-drop_silent_replicas() {
+# Print the ports of the clients that have not answered $1 retransmissions, separated by commas.
+silent_ports() {
 	local port ports=''
 	# shellcheck disable=SC2013  # Each line is one word.
-	for port in $(cat /proc/net/tcp* | awk -v own="$(printf ':%04X$' "$OCF_RESKEY_replication_port")" '
-		$2 ~ own && $4 == "01" && $7 "" >= "00000005" { sub(/.*:/, "", $3); print $3 }'); do
+	for port in $(cat /proc/net/tcp* | awk -v own="$(printf ':%04X$' "$OCF_RESKEY_replication_port")" -v least="$1" '
+		$2 ~ own && $4 == "01" && $7 "" >= sprintf("%08X", least) { sub(/.*:/, "", $3); print $3 }'); do
 		ports="$ports${ports:+, }$((0x$port))"
 	done
+	echo "$ports"
+}
+
+has_lost_node() {
+	local members each
+	members=$("$tools/crm_node" --partition) || return
+	for each in $OCF_RESKEY_node_list; do
+		is_among "$each" "$members" || return 0
+	done
+	return 1
+}
+
+# End the primary's connections to replicas that have not answered five retransmissions, which take 6 s. If such a
+# replica returned first, MariaDB would admit no login until the next retransmission, and might then hang for good.
+# While all nodes are members, wait for the sixth, which comes after slave-net-timeout. Until then the replica may go on
+# after a pause of the network, whereas a new connection would never confirm the writes that it has received already.
+drop_silent_replicas() {
+	local ports
+	ports=$(silent_ports 5)
+	[ -z "$ports" ] || has_lost_node || ports=$(silent_ports 6)
 	[ -z "$ports" ] ||
 		sql "$node" "$(kill_threads "command = 'Binlog Dump' AND SUBSTRING_INDEX(host, ':', -1) IN ($ports)")"
 }

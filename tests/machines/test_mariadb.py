@@ -523,6 +523,16 @@ def test_two_nodes_lose_no_write_and_are_never_called_well() -> None:
             client.await_writes()
             assert cluster.run(primary, "cat /run/mysqld/mysqld.pid") == before
 
+            # A pause that is shorter than the replica's timeout keeps its connection. A new one would confirm nothing.
+            # This comes last, because TCP retransmits much more slowly for a while afterwards.
+            primary, replica = roles(cluster)
+            sender = "SELECT id FROM information_schema.processlist WHERE command = 'Binlog Dump'"
+            before = query(cluster, primary, sender)
+            rule = f"to {cluster[primary].address} ipproto tcp dport 3306 blackhole"
+            cluster.run(replica, f"ip rule add {rule} && sleep 8.5 && ip rule del {rule}")
+            assert query(cluster, primary, sender) == before
+            client.await_writes()
+
         # The only replica breaks while an event writes.
         primary, broken = roles(cluster)
         query(cluster, broken, "CREATE DATABASE only_here")
