@@ -37,6 +37,8 @@ GRACE_S = 1_800
 """How late a drill may be. It can wait for a busy cluster, and then take some minutes."""
 _ENDED_BY_A_START = frozenset({"agent", "unit-unusable", "program-missing", "file-missing", "validation-failed"})
 """The problems that a successful start on the node disproves."""
+FAILS_START = _ENDED_BY_A_START | {"preflight-failed"}
+"""The problems with which a start on the node would fail. All others may be harmless, or strike later."""
 
 
 class Found(Struct, frozen=True, omit_defaults=True):
@@ -104,17 +106,23 @@ def read_findings(root: Root, cluster: Cluster, reports: Mapping[str, MemberRepo
         return [not_checked("drill-unreadable", (), text)] if interval_s(cluster) else []
 
 
+def current_findings(cluster: Cluster, record: Record | None) -> Iterator[Found]:
+    """Yield the record's findings that still hold in a cluster that has not been scheduled."""
+    if record is None or not record.findings:
+        return
+    instances, is_repeated = instances_by_id(cluster), bool(interval_s(cluster))
+    for each in record.findings:
+        # Where the drill is off, a DC of an earlier release would never end a warning.
+        is_recent = isinstance(each.coded, Problem) and cluster.now - each.at_s < GRACE_S
+        if (is_repeated or is_recent) and _still_holds(each, instances.get(each.resource, []), cluster.node(each.node)):
+            yield each
+
+
 def drill_findings(cluster: Cluster, record: Record | None, settled_s: int) -> Iterator[Finding]:
     """Yield the findings that still hold, and what was not checked. `settled_s` is the age of the membership."""
     record, interval = record or Record(), interval_s(cluster)
-    instances = instances_by_id(cluster) if record.findings else {}
-    for each in record.findings:
-        if not _still_holds(each, instances.get(each.resource, []), cluster.node(each.node)):
-            continue
-        if isinstance(each.coded, Unchecked):
-            yield from [each.coded] if interval else []
-        elif interval or cluster.now - each.at_s < GRACE_S:  # a DC of an earlier release would never end it
-            yield replace(each.coded, checked_at_s=each.at_s)
+    for each in current_findings(cluster, record):
+        yield replace(each.coded, checked_at_s=each.at_s) if isinstance(each.coded, Problem) else each.coded
     if not interval or sum(not node.is_remote_kind for node in cluster.nodes) < 2:
         return
     for name, reason in record.gaps.items():
