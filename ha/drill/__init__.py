@@ -8,6 +8,15 @@ process of its own because it reads files that may be on a dead mount, and must 
     job           the order of its work, and its budget
     units         what systemd knows of the resources' units
     places        the files, devices and programs that parameters name
+    starts        whether a file is the work of a resource's start
+    uses          what a running service uses
+    processes     the processes of each service
+    settings      the service's configuration files, and what counts in them
+    ports         listening sockets, and the test for a firewall
+    packages      what dpkg or rpm knows
+    holdings      what this node has of the things that a service uses
+    node          the clock, memory, interfaces, fstab and the cluster's own files
+    keys          the key of all digests
     trees         the digests of the files that must be equal on all nodes
     file_systems  a timeout for reading a file system
     programs      calls validate-all and the preflight command

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Reads a Plan and the resources' start times as two lines of JSON, and writes a Report."""
+"""Reads a Plan, the resources' first starts and their latest starts as three lines of JSON, and writes a Report."""
 
 import os
 import sys

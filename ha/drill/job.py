@@ -16,12 +16,30 @@ from ha.config.agent_files import METADATA_TIMEOUT_S
 from ha.config.agent_metadata import Agent, AgentError, Metadata, read_metadata
 from ha.drill import trees
 from ha.drill.file_systems import FileSystems
-from ha.drill.model import OUT_OF_TIME, UNIT_UNREADABLE, Control, Facts, Outcome, Plan, Report, Subject, Tree
+from ha.drill.holdings import read_holdings
+from ha.drill.keys import Keys, read_keys
+from ha.drill.model import (
+    OUT_OF_TIME,
+    UNIT_UNREADABLE,
+    Control,
+    Facts,
+    NodeFacts,
+    Outcome,
+    Plan,
+    Report,
+    Subject,
+    Tree,
+    is_below,
+)
+from ha.drill.node import fstab_lines, read_node
+from ha.drill.packages import Packages
 from ha.drill.places import Places, named_paths
+from ha.drill.ports import knock
 from ha.drill.programs import Programs
 from ha.drill.sandbox import Isolation
+from ha.drill.starts import Span, Starts, starts_of
 from ha.drill.units import SystemdError, Unit, read_units
-from ha.heartbeat.model.authkeys import AuthKeysError
+from ha.drill.uses import Service, read_uses
 from ha.lib.masking import secrets_in
 from ha.lrm.model.units import unit_name
 from ha.root import Root
@@ -34,15 +52,18 @@ _OUT_OF_TIME = Outcome("postponed", "the time for the drill is over")
 def main(source: BinaryIO, sink: BinaryIO) -> None:
     plan = msgspec.json.decode(source.readline(), type=Plan)
     starts = msgspec.json.decode(source.readline(), type=dict[str, int])
-    sink.write(msgspec.json.encode(Examination(Root.choose(), plan, starts).report()))
+    spans = msgspec.json.decode(source.readline() or b"{}", type=dict[str, Span])  # lrmd of 0.4.0 writes none
+    sink.write(msgspec.json.encode(Examination(Root.choose(), plan, starts, spans).report()))
     sink.flush()
 
 
 class Examination:
-    """`starts` has the Unix time in ms at which each resource was started on this node."""
+    """`starts` has the Unix time in ms of each resource's first start on this node, and `spans` its latest start."""
 
-    def __init__(self, root: Root, plan: Plan, starts: Mapping[str, int]) -> None:
-        self._root, self._plan, self._starts = root, plan, starts
+    def __init__(
+        self, root: Root, plan: Plan, starts: Mapping[str, int], spans: Mapping[str, Span] | None = None
+    ) -> None:
+        self._root, self._plan, self._starts, self._spans = root, plan, starts, spans or {}
         self._deadline = time.monotonic() + plan.limit_ms / 1000
         self._environment = agent_environment(root, root.node_name())
         self._agents = CachedAgentFiles(root, METADATA_TIMEOUT_S, trusts_cache=True)
@@ -70,8 +91,34 @@ class Examination:
             facts[each.resource.id] = replace(facts[each.resource.id], validation=self._validation(each))
         for each in usable:
             facts[each.resource.id] = self._with_places(each, facts[each.resource.id])
-        report = self._with_trees(Report(facts, controls, mounts=self._file_systems.with_data()))
-        return replace(report, processor_ms=_processor_ms())
+        report = Report(facts, controls, mounts=self._file_systems.with_data())
+        keys = read_keys(self._root, self._plan.salt)
+        report = replace(self._with_trees(report, keys), key_id=keys.id if keys else "")
+        return replace(self._with_comparisons(report, keys), processor_ms=_processor_ms())
+
+    def _with_comparisons(self, report: Report, keys: Keys | None) -> Report:
+        """Add what is compared between machines. The nodes of a playground share one."""
+        plan = self._plan
+        if self._root.prefix:
+            return replace(report, node=NodeFacts(is_playground=True))
+        packages = Packages(self._environment)
+        services = {
+            each.resource.id: Service(each, self._units.get(each.resource.id), self._starts_of(each))
+            for each in plan.subjects
+            if each.wants_use and not report.facts[each.resource.id].missing
+        }
+        uses = read_uses(services, self._file_systems, packages)
+        lines = fstab_lines([each for each in plan.subjects if each.own_mount], self._places)
+        return replace(
+            report,
+            facts={x: replace(each, use=uses.get(x), fstab_line=lines.get(x, 0)) for x, each in report.facts.items()},
+            holdings=read_holdings(plan, keys, self._file_systems, packages),
+            answered_knocks=knock(plan.knocks),
+            node=read_node(self._root, keys) if plan.wants_node else None,
+        )
+
+    def _starts_of(self, subject: Subject) -> Starts:
+        return starts_of((subject.resource.id, *subject.creators), self._starts, self._spans)
 
     def _installations(self) -> dict[str, Facts]:
         """Return whether each subject's agent or unit is there, and whether the system starts it."""
@@ -94,8 +141,13 @@ class Examination:
         if unit is not None and unit.load_state != "not-found":
             if unit.load_state != "loaded":
                 return Facts(unit_state=unit.load_state)
-            command = self._agents.command_to_disable(agent)
-            return Facts(unknown_accounts=unit.unknown_accounts(), command_to_disable=command)
+            return Facts(
+                unknown_accounts=unit.unknown_accounts(),
+                command_to_disable=self._agents.command_to_disable(agent),
+                unusable_units=unit.unusable,
+                mount_units=unit.mount_units,
+                unit_files=tuple(each for each in unit.files if is_below(each, ("/etc", "/run"))),
+            )
         if (path := self._agents.path(agent)) is None:
             kind = "unit" if agent.agent_class == "systemd" else "agent"
             return Facts(missing=f"the {kind} {agent.type if kind == 'unit' else agent} is not installed")
@@ -141,15 +193,14 @@ class Examination:
         paths = dict(named_paths(defaults | subject.parameters))
         needs = unit.needs if unit else {}
         hidden = self._secrets(subject) if paths or needs else ()
-        starts = (self._starts.get(name) for name in (subject.resource.id, *subject.creators))
-        started_ms = min(filter(None, starts), default=None)
+        starts = self._starts_of(subject)
         places, unit_places = (
-            {key: self._places.examine(path, subject.mounts, started_ms, hidden) for key, path in each.items()}
+            {key: self._places.examine(path, subject.mounts, starts, hidden) for key, path in each.items()}
             for each in (paths, needs)
         )
         return replace(facts, places=places, unit_places=unit_places)
 
-    def _with_trees(self, report: Report) -> Report:
+    def _with_trees(self, report: Report, keys: Keys | None) -> Report:
         subjects = [each for each in self._plan.subjects if each.preflight.same]
         wanted = list(dict.fromkeys((path, each.mounts) for each in subjects for path in each.preflight.same))
         if not wanted:
@@ -158,12 +209,10 @@ class Examination:
         for each in subjects:
             indexes = {path: wanted.index((path, each.mounts)) for path in each.preflight.same}
             facts[each.resource.id] = replace(facts[each.resource.id], trees=indexes)
-        try:
-            key = trees.digest_key(self._root, self._plan.salt)
-        except (OSError, AuthKeysError):
+        if keys is None:
             return replace(report, facts=facts, trees=(Tree(failure="the cluster's key cannot be read"),) * len(wanted))
-        found = tuple(trees.read_tree(self._file_systems, path, mounts, key) for path, mounts in wanted)
-        return replace(report, facts=facts, trees=found, key_id=trees.key_id(key))
+        found = tuple(trees.read_tree(self._file_systems, path, mounts, keys.own) for path, mounts in wanted)
+        return replace(report, facts=facts, trees=found)
 
     def _metadata_of(self, subject: Subject) -> Metadata | None:
         """Return the metadata of an OCF agent, or None if it has none that can be read."""

@@ -1,7 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """What a node is asked in a drill, and what it answers. Both pass through crmd and lrmd as JSON that these do not read.
 
-Nodes of later releases exchange them too, so they only gain fields, and these have defaults.
+A drill has up to three rounds. In the first, each node reports `Facts`, and the node with the running resource adds
+its `Use`. In the second, that node and the standbys report their `Holdings` of what the `Use` lists. Ports are knocked
+on in the second round, and for comparison in the third.
+
+Nodes of later releases exchange these records too, so they only gain fields, and these have defaults.
 """
 
 from __future__ import annotations
@@ -41,6 +45,98 @@ class Subject(Struct, frozen=True, omit_defaults=True):
     """The predecessors that may create files when they start."""
     may_run_unsealed: bool = False
     """validate-all is called even if the node cannot isolate it. Release 0.4.0 leaves it out then."""
+    wants_use: bool = False
+    """The resource runs on this node, and has a standby."""
+    own_mount: str = ""
+    """The mount point of a file system that only one node may mount."""
+
+
+class Listener(Struct, frozen=True, omit_defaults=True):
+    """A socket that waits for clients."""
+
+    protocol: Literal["tcp", "udp"]
+    address: str
+    port: int
+    program: str = ""
+    """The name of a process that has it open."""
+    service: str = ""
+    """The unit or the resource to which that process belongs."""
+
+
+class Use(Struct, frozen=True, omit_defaults=True):
+    """What a running service uses. Files that its start or its predecessors supply are left out."""
+
+    accounts: tuple[str, ...] = ()
+    """The users and groups of its processes, without root, such as "user shop"."""
+    owners: dict[str, str] = {}
+    """For each of `accounts` that owns files on one of the subject's mounts: that mount point."""
+    user: str = ""
+    """The user of all its processes, if that is not root."""
+    inputs: tuple[str, ...] = ()
+    """The files in its command lines."""
+    settings: tuple[str, ...] = ()
+    """The files that should have the same meaning on a standby: its configuration, and programs without a package."""
+    named: tuple[str, ...] = ()
+    """Further files and folders that should exist on a standby, such as certificates."""
+    read_by_root: tuple[str, ...] = ()
+    """The files that systemd reads for it."""
+    packages: tuple[str, ...] = ()
+    listeners: tuple[Listener, ...] = ()
+    neighbours: tuple[Listener, ...] = ()
+    """The sockets of other programs on the same ports, which evidently do not disturb it."""
+    memory_kib: int = 0
+    gap: str = ""
+    """What is missing in this record, and why."""
+
+
+class HeldFile(Struct, frozen=True, omit_defaults=True):
+    digest: str = ""
+    """For one of `Use.settings`. Comments, spacing, and the nodes' own names and addresses do not count."""
+    is_closed: bool = False
+    """Its mode does not let `Use.user` read it."""
+    expires_at_s: int = 0
+    """For a certificate."""
+
+
+class Holdings(Struct, frozen=True, omit_defaults=True):
+    """What one node has of the things that a `Use` lists. What it lacks has no entry."""
+
+    ids: dict[str, int] = {}
+    files: dict[str, HeldFile] = {}
+    versions: dict[str, str] = {}
+    package_manager: str = ""
+    listeners: tuple[Listener, ...] = ()
+    """Its sockets on the ports of the `Use`."""
+    gap: str = ""
+    """Why the files or the packages could not be examined."""
+
+
+class Interface(Struct, frozen=True, omit_defaults=True):
+    addresses: tuple[str, ...] = ()
+    """With their prefix lengths, and without those that are valid only on the link."""
+    is_software: bool = False
+    """A service may have created it, as it may a tunnel or a bridge."""
+
+
+class NodeFacts(Struct, frozen=True, omit_defaults=True):
+    """What a node reports about itself, whichever resources are drilled."""
+
+    is_playground: bool = False
+    """It shares its machine with the other nodes, so there is nothing to compare. The other fields are empty."""
+    host_name: str = ""
+    clock_s: int = 0
+    available_kib: int = 0
+    """The memory and swap that a further program could use."""
+    interfaces: dict[str, Interface] = {}
+    layer_file: str = ""
+    """The path of ha.cf or of corosync.conf."""
+    layer_settings: dict[str, str] = {}
+    """The digest of each setting in that file without which the node could not join."""
+    absent_interfaces: tuple[str, ...] = ()
+    """Those that ha.cf names for links, and that the node lacks."""
+    key_file: str = ""
+    accepted_keys: tuple[str, ...] = ()
+    """The ids of the keys in that file. They can be compared with `Report.key_id`."""
 
 
 class Control(Struct, frozen=True, omit_defaults=True):
@@ -60,6 +156,13 @@ class Plan(Struct, frozen=True, omit_defaults=True):
     controls: tuple[Control, ...] = ()
     budget_ms: int | None = None
     """The processor time for validate-all, which is called in the order of `subjects`."""
+    wants_node: bool = False
+    uses: dict[str, Use] = {}
+    """By the name of the resource. The node reports its `Holdings` of each."""
+    node_words: tuple[str, ...] = ()
+    """The names, addresses and interfaces of all nodes, in which their configuration files may differ."""
+    knocks: tuple[tuple[str, int], ...] = ()
+    """The addresses and TCP ports of other nodes that are to be tested for a firewall."""
 
 
 class Outcome(Struct, frozen=True, omit_defaults=True):
@@ -77,6 +180,8 @@ class Outcome(Struct, frozen=True, omit_defaults=True):
     """How often the output complains of a read-only file system."""
     lacks_command: bool = False
     lacks_secret: bool = False
+    complaints: dict[int, str] = {}
+    """For a preflight: a few lines that look like errors and name nothing supplied, by their signatures."""
 
 
 class Place(Struct, frozen=True, omit_defaults=True):
@@ -93,6 +198,8 @@ class Place(Struct, frozen=True, omit_defaults=True):
     """`channel` is a socket or a pipe."""
     is_new: bool = False
     """It was created after the start of the resource, or of one of its `creators`, had begun on this node."""
+    is_from_start: bool = False
+    """It was written while the resource, or one of its `creators`, was starting."""
 
 
 class Facts(Struct, frozen=True, omit_defaults=True):
@@ -118,6 +225,15 @@ class Facts(Struct, frozen=True, omit_defaults=True):
     """A sentence for each part that could not be checked."""
     unchecked_codes: tuple[str, ...] = ()
     """The code of each of those sentences. Release 0.4.0 sends none."""
+    unusable_units: dict[str, str] = {}
+    """The LoadState of each unit that the subject's unit requires, and that cannot be started."""
+    mount_units: tuple[str, ...] = ()
+    """The mount units that systemd starts before the subject's unit."""
+    unit_files: tuple[str, ...] = ()
+    """The unit's file and drop-ins, as far as an administrator has written them."""
+    fstab_line: int = 0
+    """The number of the line in fstab by which the node itself mounts the subject's file system."""
+    use: Use | None = None
 
 
 class Tree(Struct, frozen=True, omit_defaults=True):
@@ -139,6 +255,11 @@ class Report(Struct, frozen=True, omit_defaults=True):
     mounts: tuple[str, ...] = ()
     """The mount points that may hold a service's data."""
     processor_ms: int = 0
+    node: NodeFacts | None = None
+    """Release 0.4.0 sends none, and answers neither `Plan.uses` nor `Plan.knocks`."""
+    holdings: dict[str, Holdings] = {}
+    answered_knocks: tuple[tuple[str, int], ...] = ()
+    """Those of `Plan.knocks` that were accepted or refused."""
 
 
 def is_below(path: str, folders: Iterable[str]) -> bool:

@@ -15,7 +15,7 @@ from ha.drill.sandbox import SCRATCH, Isolation, SandboxError, call_isolated
 from ha.lib.masking import mask
 from ha.lrm.io.results import agent_result
 from ha.lrm.model import codes
-from ha.lrm.model.classes import CallError, Surroundings, call, clean, guess_error
+from ha.lrm.model.classes import ERROR_WORDS, CallError, Surroundings, call, clean, guess_error
 from ha.root import Root
 from ha.runner import process, secrets
 from ha.runner.check_commands import CommandError, find_command
@@ -23,6 +23,7 @@ from ha.runner.model import End, Job
 from ha.runner.output import masked, secrets_of
 
 MAX_REASON_LENGTH = 240
+MAX_COMPLAINTS = 5
 _LACKS_COMMAND = re.compile(r"couldn't find command|: (command )?not found$|binary not found", re.MULTILINE)
 """As the shell and ocf-binaries of resource-agents report it."""
 _LOGGED_ERROR = re.compile(r"\bERROR: (.+)")
@@ -79,27 +80,46 @@ class Programs:
             return Outcome("unusable", str(error))
         except SandboxError as error:
             return Outcome("skipped", str(error))
+        hidden = {*hidden, *secrets_of(job)}
+        complaints = self._complaints(subject, _output(end, hidden))
         if (end.fate, end.code) == ("exited", 0):
-            return Outcome("passed")
+            return Outcome("passed", complaints=dict.fromkeys(complaints, ""))
         reason = "" if end.fate != "not started" else f"cannot execute {job.argv[0]}"
-        return self._failure(subject, job, end, {*hidden, *secrets_of(job)}, reason)
+        return replace(self._failure(subject, job, end, hidden, reason), complaints=complaints)
+
+    def _complaints(self, subject: Subject, output: str) -> dict[int, str]:
+        """Return the first lines that look like errors, and the last line, unless they name something supplied."""
+        lines = [line for line in output.splitlines() if line.strip()]
+        suspects = (*filter(ERROR_WORDS.search, lines), *lines[-1:])
+        chosen = [line for line in dict.fromkeys(suspects) if not _names_supplied(subject, line)][:MAX_COMPLAINTS]
+        return {self._signature(line): clean(mask(line), MAX_REASON_LENGTH) for line in chosen}
+
+    def _signature(self, output: str) -> int:
+        general = re.sub(r"[\d\s]+", " ", re.sub(rf"\b{re.escape(self._root.node_name())}\b", "", output))
+        return zlib.crc32(general.encode()) & 0xFFFF
 
     def _failure(self, subject: Subject, job: Job, end: End, hidden: Collection[str], reason: str) -> Outcome:
         if end.fate == "timeout":
             return Outcome("timeout", f"no answer within {job.timeout_ms / 1000:g} s")
-        shown = masked(end, hidden)
-        output = (shown.stdout + b"\n" + shown.stderr).decode(errors="replace")
+        output = _output(end, hidden)
         if reason and (cause := _LOGGED_ERROR.search(output)) and reason not in cause[1]:
             reason = f"{reason}: {cause[1]}"  # such as IPaddr2's "[findif] failed"
         reason = reason or guess_error(output) or f"{'exit code' if end.fate == 'exited' else 'signal'} {end.code}"
-        general = re.sub(r"[\d\s]+", " ", re.sub(rf"\b{re.escape(self._root.node_name())}\b", "", output))
-        is_named = (re.search(rf"(?<![\w./]){re.escape(each)}(?![\w-]|\.\w)", output) for each in subject.supplied)
         failure = Outcome(
-            "failed", clean(mask(reason), MAX_REASON_LENGTH), end.code, zlib.crc32(general.encode()) & 0xFFFF,
-            names_supplied=any(is_named), refused_writes=_refused_writes(end),
+            "failed", clean(mask(reason), MAX_REASON_LENGTH), end.code, self._signature(output),
+            names_supplied=_names_supplied(subject, output), refused_writes=_refused_writes(end),
             lacks_command=bool(_LACKS_COMMAND.search(output)),
         )  # fmt: skip
         return replace(failure, fate="unusable") if end.fate == "not started" else failure
+
+
+def _output(end: End, hidden: Collection[str]) -> str:
+    shown = masked(end, hidden)
+    return (shown.stdout + b"\n" + shown.stderr).decode(errors="replace")
+
+
+def _names_supplied(subject: Subject, text: str) -> bool:
+    return any(re.search(rf"(?<![\w./]){re.escape(each)}(?![\w-]|\.\w)", text) for each in subject.supplied)
 
 
 def _refused_writes(end: End) -> int:

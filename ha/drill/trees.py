@@ -1,11 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Makes the digests by which `preflight.same` is compared.
-
-Problem. From a plain digest of a short file, such as a password, its content can be guessed.
-
-Rule. Each digest is an HMAC under the cluster's own key and a salt that is new in every drill. The key never leaves a
-node, so neither the caller nor someone who reads the cluster's network can test a guess.
-"""
+"""Makes the keyed digests (`ha.drill.keys`) by which `preflight.same` is compared."""
 
 from __future__ import annotations
 
@@ -15,37 +9,18 @@ import stat
 from collections.abc import Iterator
 
 from ha.drill.file_systems import FileSystems, Silent
+from ha.drill.keys import DIGEST_LENGTH
 from ha.drill.model import Tree, is_below
 from ha.drill.places import real_mount
-from ha.heartbeat.io.config import load_authkeys
 from ha.lib.proc import as_text
-from ha.root import Root, layer_in_use
 
 MAX_FILES = 5_000
 MAX_BYTES = 64 * 1024 * 1024
 _READ_BYTES = 1024 * 1024
-_DIGEST_LENGTH = 16
 
 
 class _TooLarge(Exception):
     pass
-
-
-def digest_key(root: Root, salt: str) -> bytes:
-    """Return the key of this drill's digests. In a cluster without a key of its own, that depends only on the salt.
-
-    Raises OSError and AuthKeysError.
-    """
-    if layer_in_use(root) == "corosync":
-        secret = root.corosync_authkey.read_bytes() if root.corosync_authkey.exists() else b""
-    else:
-        secret = load_authkeys(root).signing_key().secret
-    # HMAC pads its key with zeros, so these equal an empty key, which OpenSSL may refuse in FIPS mode.
-    return hmac.digest(secret or bytes(32), b"resource drill " + salt.encode(), "sha256")
-
-
-def key_id(key: bytes) -> str:
-    return hmac.new(key, b"id", "sha256").hexdigest()[:_DIGEST_LENGTH]
 
 
 def read_tree(file_systems: FileSystems, top: str, mounts: tuple[str, ...], key: bytes) -> Tree:
@@ -76,7 +51,7 @@ class _Walk:
         elif os.path.isfile(path):
             yield as_text(path), self._of_file(path)
         elif os.path.islink(path) and not (is_top and os.path.isdir(path)):
-            yield as_text(path), self._keyed(b"link " + os.fsencode(os.readlink(path))).hexdigest()[:_DIGEST_LENGTH]
+            yield as_text(path), self._keyed(b"link " + os.fsencode(os.readlink(path))).hexdigest()[:DIGEST_LENGTH]
         elif os.path.isdir(path):
             yield as_text(path), "folder"
             for name in sorted(os.listdir(path)):
@@ -93,7 +68,7 @@ class _Walk:
                 if self._bytes > MAX_BYTES:
                     raise _TooLarge
                 digest.update(data)
-        return digest.hexdigest()[:_DIGEST_LENGTH]
+        return digest.hexdigest()[:DIGEST_LENGTH]
 
     def _keyed(self, start: bytes) -> hmac.HMAC:
         return hmac.new(self._key, start, "sha256")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Asks systemd, with one call, whether it could start the resources' units. Source: systemctl(1), `show`."""
+"""Asks systemd whether it could start the resources' units. Source: systemctl(1), `show`."""
 
 from __future__ import annotations
 
@@ -11,7 +11,9 @@ import subprocess
 from collections.abc import Callable, Collection, Mapping
 
 from msgspec import Struct
+from msgspec.structs import replace
 
+from ha.drill.model import is_below
 from ha.lrm.io.systemd.files import ADDRESS_VARIABLE, bus_address
 from ha.root import Root
 
@@ -20,13 +22,19 @@ _OWN_VIEW = ("RootDirectory", "RootImage", "BindPaths", "BindReadOnlyPaths")
 """With these settings, the unit's programs see other files than the node does."""
 _MADE_FOLDERS = ("RuntimeDirectory", "StateDirectory", "CacheDirectory", "LogsDirectory", "ConfigurationDirectory")
 """systemd creates these at the start, and the working directory may be one of them."""
+_REQUIREMENTS = ("Requires", "Requisite", "BindsTo")
+_GENERATED = ("/run/systemd/system", "/run/systemd/transient", "/run/systemd/generator", "/run/systemd/generator.late")
+"""The folders of the files that systemd and lrmd write."""
 _PROPERTIES = ",".join((
     "Id", "LoadState", "ExecStartPre", "ExecStart", "EnvironmentFiles", "WorkingDirectory", "DynamicUser", "User",
-    "Group", "SupplementaryGroups", *_OWN_VIEW, *_MADE_FOLDERS,
+    "Group", "SupplementaryGroups", "FragmentPath", "SourcePath", "DropInPaths", "Wants", *_REQUIREMENTS, *_OWN_VIEW,
+    *_MADE_FOLDERS,
 ))  # fmt: skip
 _NEEDED = re.compile(
     r"(ExecStart(?:Pre)?)=\{ path=(.+?) ; .* ignore_errors=no .*|(EnvironmentFile)s=(.+) \(ignore_errors=no\)"
 )
+_COMMAND = re.compile(r"(ExecStart(?:Pre)?)=\{ path=(.+?) ; argv\[\]=(.*?) ; ignore_errors=.*")
+_ENVIRONMENT_FILE = re.compile(r"EnvironmentFiles=(.+) \(ignore_errors=\w+\)")
 
 
 class SystemdError(Exception):
@@ -39,6 +47,19 @@ class Unit(Struct, frozen=True):
     """The programs and files without which a start fails, by their setting and a number."""
     users: tuple[str, ...] = ()
     groups: tuple[str, ...] = ()
+    name: str = ""
+    """Its main name, which its control group has."""
+    commands: tuple[tuple[str, ...], ...] = ()
+    """The program and the arguments of each ExecStart."""
+    preparations: tuple[tuple[str, ...], ...] = ()
+    """The same of each ExecStartPre."""
+    files: tuple[str, ...] = ()
+    """The unit's file or init script, and its drop-ins."""
+    environment_files: tuple[str, ...] = ()
+    required: tuple[str, ...] = ()
+    mount_units: tuple[str, ...] = ()
+    unusable: dict[str, str] = {}
+    """The LoadState of each of `required` that cannot be started."""
 
     def unknown_accounts(self) -> tuple[str, ...]:
         """Return the unit's users and groups that this node lacks, such as "the user shop"."""
@@ -48,6 +69,18 @@ class Unit(Struct, frozen=True):
 
 def read_units(root: Root, names: Collection[str], environment: Mapping[str, str]) -> dict[str, Unit]:
     """Return these units by name. All are "not-found" on a node without systemd. Raises SystemdError."""
+    units = _show(root, names, environment)
+    # Devices and slices need no file, and a device may appear with a predecessor.
+    required = {name for each in units.values() for name in each.required if not name.endswith((".device", ".slice"))}
+    others = _show(root, sorted(required), environment)
+    unusable = {name: each.load_state for name, each in others.items() if each.load_state != "loaded"}
+    return {
+        name: replace(unit, unusable={each: unusable[each] for each in unit.required if each in unusable})
+        for name, unit in units.items()
+    }
+
+
+def _show(root: Root, names: Collection[str], environment: Mapping[str, str]) -> dict[str, Unit]:
     try:
         if not names or bus_address(root) is None:
             return dict.fromkeys(names, Unit("not-found"))
@@ -70,17 +103,38 @@ def unit_from(properties: str) -> Unit:
     """Return the unit that one block of the output of `systemctl show` describes."""
     lines = properties.splitlines()
     values = dict(line.partition("=")[::2] for line in lines)
-    state = values.get("LoadState", "")
+    unit = _with_files_and_requirements(Unit(values.get("LoadState", ""), name=values.get("Id", "")), values)
     if any(map(values.get, _OWN_VIEW)):
-        return Unit(state)
+        return unit
     found = filter(None, map(_NEEDED.fullmatch, lines))
     needs = {f"{each[1] or each[3]} {number}": each[2] or each[4] for number, each in enumerate(found)}
     if values.get("WorkingDirectory", "").startswith("/") and not any(map(values.get, _MADE_FOLDERS)):
         needs["WorkingDirectory 0"] = values["WorkingDirectory"]
+    calls = [(each[1], (each[2], *each[3].split()[1:])) for each in filter(None, map(_COMMAND.fullmatch, lines))]
+    commands = tuple(words for setting, words in calls if setting == "ExecStart")
+    preparations = tuple(words for setting, words in calls if setting == "ExecStartPre")
+    environment_files = tuple(each[1] for each in filter(None, map(_ENVIRONMENT_FILE.fullmatch, lines)))
+    unit = replace(unit, needs=needs, commands=commands, preparations=preparations, environment_files=environment_files)
     if values.get("DynamicUser") == "yes":
-        return Unit(state, needs)
+        return unit
     groups = f"{values.get('Group', '')} {values.get('SupplementaryGroups', '')}"
-    return Unit(state, needs, tuple(values.get("User", "").split()), tuple(groups.split()))
+    return replace(unit, users=tuple(values.get("User", "").split()), groups=tuple(groups.split()))
+
+
+def _with_files_and_requirements(unit: Unit, values: Mapping[str, str]) -> Unit:
+    def words(*properties: str) -> list[str]:
+        """Return the words of lists. systemctl quotes a name with a backslash as a shell would need it."""
+        found = (word for name in properties for word in values.get(name, "").split())
+        return [word.strip('"').replace("\\\\", "\\") for word in found]
+
+    files = [each for each in words("FragmentPath", "SourcePath", "DropInPaths") if not is_below(each, _GENERATED)]
+    return replace(
+        unit,
+        # fstab is the source of a mount unit, and the drop-ins in service.d belong to all services.
+        files=tuple(each for each in files if os.path.basename(each) != "fstab" and "/service.d/" not in each),
+        required=tuple(words(*_REQUIREMENTS)),
+        mount_units=tuple(each for each in words(*_REQUIREMENTS, "Wants") if each.endswith(".mount")),
+    )
 
 
 def _exists(account: str, look_up: Callable[[str], object]) -> bool:

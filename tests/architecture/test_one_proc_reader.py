@@ -17,7 +17,9 @@ OTHER_USES = {
     "client/plan/isolation.py": {"/proc"},
     "client/plan/sandbox.py": {"/proc", "/proc/self/", "/proc/sys/kernel/cap_last_cap"},  # it cannot import ha
     "drill/file_systems.py": {"/proc"},
+    "drill/node.py": {"/etc/fstab"},  # it is split as bytes, and unescaped by ha.lib.proc
     "drill/sandbox.py": {"/proc"},
+    "drill/uses.py": {"/proc"},
     "rmd/io/reset.py": {"/proc/sysrq-trigger"},
     "toolsd/calls.py": {"/proc/self/"},
 }

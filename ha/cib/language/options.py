@@ -131,7 +131,7 @@ class ClusterOptions(OptionValues):
         "Fence remote nodes even without quorum")
     fencing_drill_interval_ms = Option("fencing-drill-interval", CONTROLLER, DURATION_UP_TO_A_DAY, "1h",
         "How often each node tests its fence devices; 0 never")
-    resource_drill_interval_ms = Option("resource-drill-interval", CONTROLLER, DURATION_UP_TO_A_DAY, "0",
+    resource_drill_interval_ms = Option("resource-drill-interval", CONTROLLER, DURATION_UP_TO_A_DAY, "1h",
         "How often the nodes are asked whether they could run the resources; 0 never")
     fencing_disarmed_until_s = Option("fencing-disarmed-until", CONTROLLER, UNIX_TIME, "0",
         "Until this Unix time, lost nodes are neither fenced nor recovered; set by ha fencing disarm")

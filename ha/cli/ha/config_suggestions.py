@@ -5,7 +5,6 @@ from __future__ import annotations
 
 from ha.client.check.starting_alone import start_suggestions
 from ha.client.drill.running import current_view
-from ha.client.drill.suggestion import drill_suggestions
 from ha.client.errors import ClientError
 from ha.client.problems import Problem
 from ha.rmd.io.mode import haresources_mode
@@ -17,4 +16,4 @@ def suggestions(root: Root) -> list[Problem]:
         cluster = None if haresources_mode(root) else current_view(root)
     except ClientError:  # the configuration check reports why the CIB cannot be read
         return []
-    return [] if cluster is None else [*drill_suggestions(cluster), *start_suggestions(root, cluster)]
+    return [] if cluster is None else list(start_suggestions(root, cluster))

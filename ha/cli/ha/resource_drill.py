@@ -27,7 +27,10 @@ def drill(name: str | None, timeout: float, as_json: bool, root: Root) -> None:
     """Check that the other nodes could run the resources, and start nothing.
 
     Each node looks for the agent or unit, and for the programs, files and devices that it needs. It also runs the
-    agent's validation and the resource's preflight. The findings are warnings of `ha status` until they are repaired.
+    agent's validation and the resource's preflight. A standby is compared with the node where the service runs, in
+    the accounts, packages, configuration files, ports and memory that the service uses.
+
+    The findings are warnings of `ha status` until they are repaired.
 
     Exits with 1 if there is a finding, and otherwise with 69 if a node that is online has not answered.
     """
@@ -36,7 +39,7 @@ def drill(name: str | None, timeout: float, as_json: bool, root: Root) -> None:
     if as_json:
         terminal.print_json(done)
     else:
-        for each in done.results:
+        for each in (*done.results, *done.nodes):
             _show(each)
         terminal.line(_summary(done))
     raise SystemExit(Exit.ERROR if done.problems else Exit.UNAVAILABLE if done.failed_nodes else Exit.OK)
@@ -44,15 +47,17 @@ def drill(name: str | None, timeout: float, as_json: bool, root: Root) -> None:
 
 def _show(result: Result) -> None:
     place = f" on {result.node}" if result.node else ""
-    subject = f"{result.resource}{place}{' (runs there)' if result.is_running else ''}: "
+    name = f"{result.resource}{place}" if result.resource else f"node {result.node}" if result.node else "clocks"
+    subject = f"{name}{' (runs there)' if result.is_running else ''}: "
+    remarks = list(dict.fromkeys((*result.unchecked, *result.notes)))
     if result.outcome == "unchecked":
-        terminal.line(subject, Styled(*_OUTCOMES[result.outcome]), f": {'; '.join((*result.unchecked, *result.notes))}")
+        terminal.line(subject, Styled(*_OUTCOMES[result.outcome]), f": {'; '.join(remarks)}")
         return
     terminal.line(subject, Styled(*_OUTCOMES[result.outcome]))
     for problem in result.problems:
         terminal.line(problem.text, indent=4)
         terminal.line(problem.remedy, indent=8)
-    for note in (*result.unchecked, *result.notes):
+    for note in remarks:
         terminal.line(Styled(note, "dim"), indent=4)
 
 
@@ -61,4 +66,7 @@ def _summary(done: Drill) -> str:
         return f"The drill has found {count} problem{'' if count == 1 else 's'}."
     if done.failed_nodes:
         return f"The drill is incomplete: no answer from {', '.join(done.failed_nodes)}."
-    return "The drill has found no problem." if any(x.outcome == "ok" for x in done.results) else "Nothing was drilled."
+    if not any(each.outcome == "ok" for each in (*done.results, *done.nodes)):
+        return "Nothing was drilled."
+    is_partial = any(each.unchecked for each in (*done.results, *done.nodes))
+    return f"The drill has found no problem{', but could not check everything' if is_partial else ''}."

@@ -13,7 +13,6 @@ import time
 
 from msgspec.structs import replace
 
-from ha.cib.language.options import ClusterOptions
 from ha.client.problems import Problem
 from ha.client.source.cib import read_cib
 from ha.client.source.waits import dc_state
@@ -30,7 +29,6 @@ RETRY_FACTOR = 50
 """The pause before findings are drilled again is at least this multiple of the processor time that they took."""
 MAX_RETRY_S = 900
 TIMEOUT_S = 720
-OPTION = ClusterOptions.resource_drill_interval_ms.name
 
 
 def refresh(root: Root) -> int:
@@ -40,10 +38,8 @@ def refresh(root: Root) -> int:
         return BUSY_S
     stamp = f"{state.version.admin_epoch}.{state.version.epoch} {state.view}"
     if record is None or record.stamp != stamp or not _wait_s(record, now_s):
-        cib = read_cib(root, "ha")
-        if OPTION.encode() not in cib and not (record and (record.findings or record.interval_s)):
-            return CALL_EVERY_S
-        if (record := _drill_what_is_due(root, cib, record or Record(), stamp)) is None:
+        record = _drill_what_is_due(root, read_cib(root, "ha"), record or Record(), stamp)
+        if record is None:
             return BUSY_S
     return max(1, _wait_s(record, int(time.time())))
 
@@ -67,10 +63,11 @@ def _drill_what_is_due(root: Root, cib: bytes, record: Record, stamp: str) -> Re
     # Imported here, because most calls have nothing to do.
     from ha.client.drill import recording
     from ha.client.drill.running import Run, current_view
-    from ha.client.drill.tasks import in_turn, tasks_of
+    from ha.client.drill.tasks import circumstances_of, in_turn, tasks_of
 
     cluster, now_s = current_view(root, cib), int(time.time())
     interval_s = drills.interval_s(cluster)
+    circumstances = circumstances_of(cluster, compares_nodes=not root.prefix)
     tasks = [each for each in tasks_of(cluster) if each.is_watched] if interval_s or record.findings else []
     suspects, done = {each.resource for each in record.findings}, set(record.done)
     changed = {each.name for each in tasks if each.digest not in done}
@@ -84,17 +81,22 @@ def _drill_what_is_due(root: Root, cib: bytes, record: Record, stamp: str) -> Re
         or (interval_s and (is_complete or each.name in changed or not lacking.isdisjoint(each.sites)))
     ]
     is_follow_up = not is_complete and all(each.name in suspects or lacking for each in due)
-    run = Run(root, due, time.monotonic() + TIMEOUT_S, VALIDATION_BUDGET_MS, suspects)
+    # The nodes are compared with each complete drill, when one has joined or left, and while they have findings.
+    has_new_view = bool(interval_s) and record.stamp.partition(" ")[2] != stamp.partition(" ")[2]
+    if not (is_complete or has_new_view or (is_retry and "" in suspects)):
+        circumstances = replace(circumstances, machines=())
+    run = Run(root, due, time.monotonic() + TIMEOUT_S, VALIDATION_BUDGET_MS, suspects, circumstances)
     if run.is_interrupted:
         return None
     now_s = int(time.time())
-    record = recording.updated(drills.load(root), due, run.results, run.gaps, now_s)  # a drill by hand may have run
+    record = run.recorded(drills.load(root), now_s)  # a drill by hand may have run
     record = replace(recording.only_for(record, tasks), stamp=stamp, interval_s=interval_s)
     if is_retry:
         cost_s = RETRY_FACTOR * run.processor_ms // 1000 if is_follow_up else 0
         record = replace(record, retry_at_s=now_s + min(max(RETRY_S, cost_s), MAX_RETRY_S))
     if not interval_s:
-        record = replace(record, findings=tuple(x for x in record.findings if isinstance(x.coded, Problem)))
+        problems = tuple(each for each in record.findings if isinstance(each.coded, Problem))
+        record = replace(record, findings=problems, excused={})
     if is_complete:
         record = replace(record, drilled_at_s=now_s, next_validation=next(iter(run.postponed), ""))
     drills.store(root, record)

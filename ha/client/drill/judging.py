@@ -4,32 +4,32 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterator, Mapping, Sequence
-from typing import TypeAlias
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from msgspec.structs import replace
 
-from ha.client.drill.model import Result
+from ha.client.drill import networks
+from ha.client.drill.model import Note, Result, result_of
 from ha.client.drill.places import is_created_by_a_start, is_deficient, is_supplied
-from ha.client.drill.supplies import Supplies
+from ha.client.drill.supplies import Supplies, point_of_mount_unit
 from ha.client.drill.tasks import Task
-from ha.client.problems import Problem, Unchecked, distinct, not_checked, numbered, warning
-from ha.client.status.drills import INCOMPLETE
+from ha.client.drill.wording import ROLLING, cannot_start, first_few, then_again
+from ha.client.problems import Problem, Unchecked, not_checked, warning
+from ha.client.status.drills import EXCUSED, IN_ROLL, INCOMPLETE
 from ha.client.status.model import Finding
 from ha.drill.model import Control, Facts, Outcome, Place, Program, Report, Tree, is_below
 from ha.lrm.model import codes
+from ha.lrm.model.classes import guess_error
 
-MAX_NAMED_FILES = 5
 PROGRAMS: tuple[Program, ...] = ("validate-all", "preflight")
-Note: TypeAlias = str
-"""A sentence for `Result.notes`. It is only shown."""
 
 
 class Comparison:
     """One resource on one node, beside the other nodes that have answered. `reports` is by node."""
 
-    def __init__(self, task: Task, node: str, reports: Mapping[str, Report]) -> None:
+    def __init__(self, task: Task, node: str, reports: Mapping[str, Report], *, is_rolling: bool = False) -> None:
         self._task, self._name, self._node, self._reports = task, task.name, node, reports
+        self._is_rolling = is_rolling
         self._site = task.sites[node]
         self._facts = {
             each: reports[each].facts[site.subject.resource.id]
@@ -42,17 +42,19 @@ class Comparison:
         """Another node on which the resource runs."""
         self._models = others if self.reference is None else [self.reference]
         """The nodes that show what this one should have."""
-        self._supplies = self._with_unknown_mounts(self._site.supplies)
+        self.supplies = self._with_unknown_mounts(self._site.supplies)
 
     def controls(self) -> Iterator[Control]:
         """Yield what the reference must run before this node's failed programs can be judged."""
         if self.reference is None or self._site.is_running:
             return
-        supplies = self._supplies
+        supplies = self.supplies
         subject = replace(self._task.sites[self.reference].subject, mounts=supplies.mounts, is_urgent=True)
         for program in PROGRAMS:
             outcome = _outcome(self._own, program)
-            if outcome is None or outcome.fate not in ("failed", "timeout") or outcome.names_supplied:
+            if outcome is None or outcome.fate not in ("failed", "timeout"):
+                continue
+            if outcome.names_supplied and not outcome.complaints:  # its excuse needs no control
                 continue
             if program == "validate-all" or supplies.mounts:
                 yield Control(subject, program)
@@ -60,25 +62,17 @@ class Comparison:
             if (supplies.addresses or supplies.creators) and not is_about_network:
                 yield Control(subject, program, is_offline=True)
 
-    def result(self, controls: Sequence[tuple[Control, Outcome]]) -> Result:
-        """Judge the node. `controls` has those of `controls()` that the reference has run."""
+    def result(self, controls: Sequence[tuple[Control, Outcome]], differences: Iterable[Finding | Note] = ()) -> Result:
+        """Judge the node.
+
+        `controls` has those of `controls()` that the reference has run, and `differences` what `Standby` has found.
+        """
         outcomes = {name: [outcome for each, outcome in controls if each.program == name] for name in PROGRAMS}
-        lacking, same = [*self._unit_places(), *self._parameter_places()], list(self._same())
-        found: list[Problem | Note] = [*self._installation(), *lacking, *(x for x in same if isinstance(x, Problem))]
+        lacking = [*self._unit_places(), *self._parameter_places()]
+        found: list[Finding | Note] = [*self._installation(), *lacking, *self._left_out(), *self._same()]
         found += () if lacking else self._validation(outcomes["validate-all"])  # it would repeat the cause
         found += self._preflight(outcomes["preflight"])
-        problems = tuple(distinct(each for each in found if isinstance(each, Problem)))
-        unchecked = tuple(numbered([*self._left_out(), *(each for each in same if isinstance(each, Unchecked))]))
-        return Result(
-            self._name,
-            self._node,
-            "failed" if problems else "unchecked" if unchecked else "ok",
-            self._site.is_running,
-            problems,
-            notes=tuple(each for each in found if isinstance(each, Note)),
-            unchecked=tuple(each.text for each in unchecked),
-            unchecked_items=unchecked,
-        )
+        return result_of(self._name, self._node, (*found, *differences), is_running=self._site.is_running)
 
     @property
     def is_postponed(self) -> bool:
@@ -92,10 +86,11 @@ class Comparison:
             yield not_checked(next(own_codes, INCOMPLETE), [self._name, self._node], text)
 
     def _with_unknown_mounts(self, supplies: Supplies) -> Supplies:
-        """Count what only the reference has mounted as supplied, if a predecessor may have mounted it."""
-        if not supplies.creators or self.reference is None:
-            return supplies
-        extra = sorted(set(self._reports[self.reference].mounts) - set(self._reports[self._node].mounts))
+        """Count as supplied what systemd would mount for the unit, and what a predecessor may have mounted."""
+        possible = set(filter(None, map(point_of_mount_unit, self._own.mount_units)))
+        if supplies.creators and self.reference is not None:
+            possible.update(self._reports[self.reference].mounts)
+        extra = sorted(possible - set(self._reports[self._node].mounts))
         return replace(supplies, mounts=tuple(dict.fromkeys((*supplies.mounts, *extra))))
 
     def _installation(self) -> Iterator[Problem]:
@@ -113,6 +108,17 @@ class Comparison:
             cause = f"{node} lacks {' and '.join(facts.unknown_accounts)}, which its unit {unit} needs"
             remedy = f"create that account on {node}, with the same numeric id as on the other nodes"
             yield warning("unit-unusable", [name, node], self._cannot(cause), self._then(remedy))
+        for required, state in facts.unusable_units.items():
+            fault = {"not-found": "is not installed", "masked": "is masked"}.get(state, f"is invalid ({state})")
+            remedy = self._then(f"provide {required} on {node}; see there: systemctl status {shlex.quote(required)}")
+            yield warning(
+                "unit-unusable", [name, node], self._cannot(f"{required}, which it requires, {fault}"), remedy
+            )
+        if facts.fstab_line:
+            point = self._site.subject.own_mount
+            text = f"{node} also mounts {name} ({point}) by itself, and two mounts of one disk can destroy its data"
+            remedy = f"remove line {facts.fstab_line} of /etc/fstab on {node}, or give it only the option noauto"
+            yield warning("mounted-at-boot", [name, node], text, self._then(remedy))
         if facts.command_to_disable:
             text = f"{node} also starts {name} at boot, so it may run twice"
             remedy = self._then(f"run on {node}: {facts.command_to_disable}")
@@ -125,14 +131,14 @@ class Comparison:
             there, is_program = of_models.get(here.path), key.startswith("Exec")
             is_lacking = is_deficient(key, here, replace(here, kind="program") if is_program else None)
             is_made = not is_program and is_created_by_a_start(key, there or here)
-            if is_lacking and not is_made and not is_supplied(here, there, self._supplies):
+            if is_lacking and not is_made and not is_supplied(here, there, self.supplies):
                 yield self._lack(here, "its unit needs", "", is_program=is_program)
 
     def _parameter_places(self) -> Iterator[Problem]:
         for key, here in () if self._site.is_running else self._own.places.items():
             places = ((node, self._facts[node].places.get(key)) for node in self._models)
             model, there = next(((node, x) for node, x in places if x and x.state == "present"), ("", None))
-            if there is None or not is_deficient(key, here, there) or is_supplied(here, there, self._supplies):
+            if there is None or not is_deficient(key, here, there) or is_supplied(here, there, self.supplies):
                 continue
             if not is_created_by_a_start(key, there):
                 naming = f"its parameter {key.split()[0]} names"
@@ -148,18 +154,21 @@ class Comparison:
         code = "program-missing" if is_program else "file-missing"
         return warning(code, [self._name, node, place.path], text, self._then(remedy))
 
-    def _validation(self, controls: Sequence[Outcome]) -> Iterator[Problem | Note]:
-        outcome = self._own.validation
+    def _validation(self, controls: Sequence[Outcome]) -> Iterator[Finding | Note]:
+        outcome, node = self._own.validation, self._reports[self._node].node
         if outcome is None or outcome.fate == "passed":
             return
-        if outcome.fate in ("skipped", "postponed"):
-            yield outcome.reason if outcome.fate == "skipped" else f"validate-all was left out: {outcome.reason}"
+        if outcome.fate == "skipped" and node is not None and node.is_playground:
+            yield outcome.reason  # most playgrounds run without root
+        elif outcome.fate in ("skipped", "postponed"):
+            why = outcome.reason if outcome.fate == "skipped" else f"validate-all was left out: {outcome.reason}"
+            yield from self._excused(why)
         elif outcome.lacks_secret:
             text = self._cannot(outcome.reason.replace("this node", self._node))
             remedy = self._then(f"run on {self.reference or 'a node that has the secret'}: cibsecret sync")
             yield warning("validation-failed", [self._name, self._node], text, remedy)
         elif outcome.fate != "unusable" and (excuse := self._excuse_for_validation(outcome, controls)):
-            yield f"validate-all fails, which does not count, because {excuse}: {outcome.reason}"
+            yield from self._excused(f"validate-all fails, which does not count, because {excuse}: {outcome.reason}")
         else:
             text = self._cannot(f"its agent's validate-all fails there: {outcome.reason}")
             remedy = self._then(f"correct that on {self._node}")
@@ -184,28 +193,49 @@ class Comparison:
 
     def _lacks_a_supply(self) -> bool:
         """Return True if the node may lack something that a control would still find on the reference."""
-        supplies = replace(self._supplies, mounts=())
+        supplies = replace(self.supplies, mounts=())
         lacking = (each for each in self._own.places.values() if each.state == "missing")
-        is_on_a_device = self._task.validates_a_device and bool(supplies.creators)
-        return is_on_a_device or any(is_supplied(each, None, supplies) for each in lacking)
+        if any(is_supplied(each, None, supplies) for each in lacking):
+            return True
+        here = self._reports[self._node].node
+        there = self._reports[self.reference].node if self.reference else None
+        if self._task.validates_an_interface and here is not None and there is not None and not here.is_playground:
+            return networks.may_be_supplied(self._site.subject.parameters.values(), supplies, here, there)
+        return self._task.validates_a_device and bool(supplies.creators)
 
-    def _preflight(self, controls: Sequence[Outcome]) -> Iterator[Problem | Note]:
+    def _preflight(self, controls: Sequence[Outcome]) -> Iterator[Finding | Note]:
         outcome, command = self._own.preflight, self._site.subject.preflight.command
         if self._task.preflight_mistake and self._node == next(iter(self._facts)):
             text = f"the preflight of {self._name} cannot run: {self._task.preflight_mistake}"
             yield warning("preflight-failed", [self._name], text, "correct it with ha config edit")
         if outcome is None or outcome.fate in ("passed", "postponed"):
             return
-        if outcome.fate != "unusable" and (excuse := self._excuse_for_preflight(outcome, controls)):
-            yield f"the preflight {command} fails, which does not count, because {excuse}: {outcome.reason}"
+        complaint = self._own_complaint(outcome, controls)
+        # If the control has failed too, it shows which lines follow from the missing supplies.
+        has_own_cause = bool(complaint) and any(each.fate == "failed" for each in controls)
+        excuse = "" if outcome.fate == "unusable" or has_own_cause else self._excuse_for_preflight(outcome, controls)
+        if excuse:
+            why = f"the preflight {command} fails, which does not count, because {excuse}: {outcome.reason}"
+            yield from self._excused(why)
         else:
-            text = f"the preflight {command} of {self._name} fails on {self._node}: {outcome.reason}"
+            text = f"the preflight {command} of {self._name} fails on {self._node}: {complaint or outcome.reason}"
             remedy = "install it with owner root and mode 755" if outcome.fate == "unusable" else "correct that"
             yield warning("preflight-failed", [self._name, self._node], text, self._then(f"{remedy} on {self._node}"))
 
+    def _own_complaint(self, outcome: Outcome, controls: Sequence[Outcome]) -> str:
+        """Return an error that the preflight prints neither where it passes nor in a control, or ""."""
+        elsewhere = filter(None, (self._facts[node].preflight for node in self._models))
+        others = (*controls, *(each for each in elsewhere if each.fate == "passed"))
+        known = {signature for each in others for signature in each.complaints}
+        return guess_error("\n".join(line for key, line in outcome.complaints.items() if key not in known))
+
+    def _excused(self, why: str) -> Iterator[Unchecked | Note]:
+        yield not_checked(EXCUSED, [self._name, self._node], why)
+        yield why
+
     def _excuse_for_preflight(self, outcome: Outcome, controls: Sequence[Outcome]) -> str:
         """Return why a failure of the preflight command does not count, or "" if it does."""
-        if self._site.is_running or not self._supplies.has_any:
+        if self._site.is_running or not self.supplies.has_any:
             return ""
         end = outcome.fate, outcome.code, outcome.signature
         is_alike = any((each.fate, each.code, each.signature) == end for each in controls)
@@ -213,8 +243,8 @@ class Comparison:
             return "it needs what exists only where the resource runs"
         has_controls = bool(controls) and all(map(_has_run, controls))
         is_known_to_pass = self.reference is None and self._passes_elsewhere()
-        if self._supplies.mounts and not (has_controls or is_known_to_pass):
-            return f"it may need {', '.join(self._supplies.mounts)}"
+        if self.supplies.mounts and not (has_controls or is_known_to_pass):
+            return f"it may need {', '.join(self.supplies.mounts)}"
         return ""
 
     def _passes_elsewhere(self) -> bool:
@@ -236,21 +266,22 @@ class Comparison:
             elif self._reports[node].key_id != self._reports[first].key_id:
                 text = f"{path} was not compared: {node} and {first} sign with different keys"
                 yield not_checked("drill-keys-differ", [name, node, path], text)
-            elif differences := _differences(own, theirs, self._supplies):
-                more = len(differences) - MAX_NAMED_FILES
-                listed = ", ".join(differences[:MAX_NAMED_FILES]) + (f", and {more} more" if more > 0 else "")
-                text = f"the files of {name} on {node} are not as on {first}: {listed}"
+            elif differences := _differences(own, theirs, self.supplies):
+                text = f"the files of {name} on {node} are not as on {first}: {first_few(differences)}"
                 remedy = self._then(f"make {path} equal on {node} and {first}")
-                yield warning("files-differ", [name, node, path], text, remedy)
+                if self._is_rolling:
+                    yield not_checked(IN_ROLL, [name, node, path], f"{ROLLING}: {text}")
+                else:
+                    yield warning("files-differ", [name, node, path], text, remedy)
 
     def _tree(self, node: str, path: str) -> Tree:
         return self._reports[node].trees[self._facts[node].trees[path]]
 
     def _cannot(self, cause: str) -> str:
-        return f"{self._name} could not start on {self._node}: {cause}"
+        return cannot_start(self._name, self._node, cause)
 
     def _then(self, remedy: str) -> str:
-        return f"{remedy}; then check again: ha resource drill {self._name}"
+        return then_again(remedy, self._name)
 
 
 def _outcome(facts: Facts, program: Program) -> Outcome | None:

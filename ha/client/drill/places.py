@@ -39,7 +39,9 @@ def is_supplied(here: Place, there: Place | None, supplies: Supplies) -> bool:
 def is_created_by_a_start(key: str, there: Place) -> bool:
     """Return True if the reference has the place only because the resource runs there, as far as one can tell."""
     paths = (there.path, there.real)
-    if there.kind == "channel" or any(is_below(x, _VOLATILE) or x.endswith(_VOLATILE_SUFFIXES) for x in paths):
+    if there.is_from_start or there.kind == "channel":
+        return True
+    if any(is_below(x, _VOLATILE) or x.endswith(_VOLATILE_SUFFIXES) for x in paths):
         return True
     is_whole_value = " " not in key
     if there.kind == "program" or (is_whole_value and (_INPUT_NAME.search(key) or PROGRAM_NAME.search(key))):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Runs one drill: asks the nodes for their facts, then the references for the controls, and records the findings."""
+"""Runs one drill: asks the nodes for their facts, then for the controls and the holdings, and records the findings."""
 
 from __future__ import annotations
 
@@ -14,17 +14,22 @@ from msgspec.structs import replace
 
 from ha.client.drill import recording
 from ha.client.drill.asking import Gap, run_jobs, unfit_nodes
+from ha.client.drill.differences import Standby
+from ha.client.drill.inquiries import firewall_plans, holdings_plans, standbys_of
 from ha.client.drill.judging import Comparison
-from ha.client.drill.model import Drill, Result
-from ha.client.drill.tasks import Task, tasks_of
+from ha.client.drill.model import Circumstances, Drill, Note, Result
+from ha.client.drill.nodes import compare_nodes
+from ha.client.drill.tasks import Task, circumstances_of, tasks_of
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.problems import not_checked
+from ha.client.problems import distinct, not_checked
 from ha.client.source.cib import read_cib
 from ha.client.source.idle import await_idle
 from ha.client.source.workers import require_running_cluster
 from ha.client.status import drills
-from ha.drill.model import Control, Outcome, Plan, Report
+from ha.client.status.drills import Record
+from ha.client.status.model import Finding
+from ha.drill.model import Control, Outcome, Plan, Report, Subject
 from ha.ipc.client import NotConnected
 from ha.ipc.limits import MAX_PROGRAM_FRAME_BYTES
 from ha.pe.model.cluster import Cluster
@@ -48,17 +53,20 @@ def drill(root: Root, name: str | None = None, *, timeout_s: float = DEFAULT_TIM
         raise ClientError(Exit.UNIMPLEMENTED, "a drill needs the CRM, and this cluster runs in haresources mode")
     deadline = time.monotonic() + timeout_s
     for attempt in range(1, ATTEMPTS + 1):
-        run = Run(root, tasks_of(current_view(root), name), deadline)
+        cluster = current_view(root)
+        circumstances = circumstances_of(cluster, compares_nodes=name is None and not root.prefix)
+        run = Run(root, tasks_of(cluster, name), deadline, circumstances=circumstances)
         if not run.is_interrupted or attempt == ATTEMPTS:
             break
         with ClientError.wrapping(NotConnected, Exit.NOT_CONNECTED):
             await_idle(root, min(deadline, time.monotonic() + IDLE_WAIT_S))
     now_s, failed = int(time.time()), tuple(x for x, gap in run.gaps.items() if gap.code != drills.NEEDS_UPGRADE)
-    record = recording.updated(drills.load(root), run.tasks, run.results, run.gaps, now_s)
+    record = run.recorded(drills.load(root), now_s)
     if name is None and not failed:
         record = replace(recording.only_for(record, run.tasks), drilled_at_s=now_s)
     drills.store(root, record)
-    return Drill(tuple(run.results), tuple(problem for each in run.results for problem in each.problems), failed)
+    problems = distinct(problem for each in (*run.results, *run.node_results) for problem in each.problems)
+    return Drill(tuple(run.results), tuple(problems), failed, tuple(run.node_results))
 
 
 def current_view(root: Root, cib: bytes | None = None) -> Cluster:
@@ -71,43 +79,57 @@ class Run:
 
     def __init__(
         self, root: Root, tasks: Sequence[Task], deadline: float, budget_ms: int | None = None,
-        urgent: Collection[str] = (),
+        urgent: Collection[str] = (), circumstances: Circumstances = Circumstances(),  # noqa: B008 (it is frozen)
     ) -> None:  # fmt: skip
         self._root, self._deadline, self._urgent = root, deadline, urgent
-        self.tasks = tasks
-        nodes = list(dict.fromkeys(node for task in tasks for node in task.sites))
+        self.tasks, self._circumstances, self._salt = tasks, circumstances, secrets.token_hex(16)
+        nodes = list(dict.fromkeys((*(node for task in tasks for node in task.sites), *circumstances.machines)))
         self.gaps: dict[str, Gap] = unfit_nodes(root, nodes) if nodes else {}
         self.results: list[Result] = []
+        self.node_results: list[Result] = []
         self.postponed: list[str] = []
         """The resources whose validate-all the budget did not cover."""
         self.processor_ms = 0
         """What the jobs of all nodes have cost."""
         batches = list(_batches(tasks, _largest_subject))
         for batch in batches:
-            self._drill(batch, None if budget_ms is None else budget_ms // len(batches))
+            machines = circumstances.machines if batch is batches[0] else ()
+            self._drill(batch, machines, None if budget_ms is None else budget_ms // len(batches))
 
     @property
     def is_interrupted(self) -> bool:
         return any(each.is_interrupted for each in self.gaps.values())
 
-    def _drill(self, tasks: list[Task], budget_ms: int | None) -> None:
-        subjects = defaultdict(list)
+    def recorded(self, record: Record | None, now_s: int) -> Record:
+        """Return the record with the results of this drill in place of the earlier ones."""
+        record = recording.updated(record, self.tasks, self.results, self.gaps, now_s, self.postponed)
+        return recording.with_nodes(record, self.node_results, self.gaps, now_s)
+
+    def _drill(self, tasks: list[Task], machines: Sequence[str], budget_ms: int | None) -> None:
+        subjects: dict[str, list[Subject]] = defaultdict(list, {node: [] for node in machines})
         for task in tasks:
             for node, site in task.sites.items():
                 if site.is_running:  # validate-all could only fail where it does not matter
                     subjects[node].append(replace(site.subject, validation_timeout_ms=0, meta={}))
                 else:
                     subjects[node].append(replace(site.subject, is_urgent=task.name in self._urgent))
-        plan = replace(self._empty_plan(), budget_ms=budget_ms)
+        plan, began = replace(self._empty_plan(), budget_ms=budget_ms, wants_node=True), time.monotonic()
         reports = self._ask({node: replace(plan, subjects=tuple(each)) for node, each in subjects.items()})
+        is_rolling = self._circumstances.is_rolling
+        self.node_results += compare_nodes(machines, reports, time.monotonic() - began, is_rolling=is_rolling)
         pairs = ((task, node) for task in tasks for node in task.sites if node in reports)
-        comparisons = {(task.name, node): Comparison(task, node, reports) for task, node in pairs}
+        comparisons = {
+            (task.name, node): Comparison(task, node, reports, is_rolling=is_rolling) for task, node in pairs
+        }
         self.postponed += [name for (name, _), each in comparisons.items() if each.is_postponed]
         controls = self._run_controls(comparisons)
+        differences = self._compare_uses(standbys_of(tasks, reports, comparisons), reports)
         for task in tasks:
             for node, site in task.sites.items():
                 if node in reports:
-                    result = comparisons[task.name, node].result(controls[task.name, node])
+                    result = comparisons[task.name, node].result(
+                        controls[task.name, node], differences[task.name, node]
+                    )
                 else:
                     item = not_checked(self.gaps[node].code, [task.name, node], self.gaps[node].reason)
                     result = Result(
@@ -139,9 +161,21 @@ class Run:
                 found[key].append((control, outcome))
         return found
 
+    def _compare_uses(
+        self, standbys: list[Standby], reports: dict[str, Report]
+    ) -> dict[tuple[str, str], list[Finding | Note]]:
+        """Return how each standby differs from the reference in what the running resource uses."""
+        found: dict[tuple[str, str], list[Finding | Note]] = defaultdict(list)
+        for batch in _batches(standbys, lambda each: len(msgspec.json.encode(each.use))):
+            answers = self._ask(holdings_plans(batch, reports, self._empty_plan()))
+            controls = self._ask(firewall_plans(batch, answers, self._empty_plan()))
+            for each in batch:
+                found[each.name, each.node] += each.differences(answers, controls, self._circumstances)
+        return found
+
     def _empty_plan(self) -> Plan:
         """Return a plan whose programs get a third of the remaining time, which leaves enough for the controls."""
-        return Plan(secrets.token_hex(16), int((self._deadline - time.monotonic()) * 1000 / 3))
+        return Plan(self._salt, int((self._deadline - time.monotonic()) * 1000 / 3))
 
     def _ask(self, plans: dict[str, Plan]) -> dict[str, Report]:
         answers = run_jobs(self._root, {node: plans[node] for node in plans if node not in self.gaps}, self._deadline)

@@ -24,9 +24,10 @@ from ha.pe.view import primitives
 
 _ADDRESSES = frozenset(ADDRESS_PARAMETERS)
 _CREATE_NOTHING = frozenset({"Dummy", "MailTo", "SendArp", "ethmonitor", "ping", "pingd", "portblock"})
-_ON_DEVICES = _ADDRESSES | {
-    "Filesystem", "IPsrcaddr", "LVM", "LVM-activate", "Raid1", "Route", "ZFS", "crypt", "drbd", "iSCSILogicalUnit",
-    "iface-bridge", "iface-macvlan", "iface-vlan", "mdraid", "mpathpersist", "sfex", "sg_persist", "vdo-vol",
+_ON_INTERFACES = _ADDRESSES | {"IPsrcaddr", "Route", "iface-bridge", "iface-macvlan", "iface-vlan"}
+_ON_DEVICES = _ON_INTERFACES | {
+    "Filesystem", "LVM", "LVM-activate", "Raid1", "ZFS", "crypt", "drbd", "iSCSILogicalUnit", "mdraid", "mpathpersist",
+    "sfex", "sg_persist", "vdo-vol",
 }  # fmt: skip
 """The agents that validate a device or an interface, which no control can hide."""
 _GOING_DOWN = re.compile(r"_(stop|stopped|demote|demoted)_0$")
@@ -86,12 +87,12 @@ def _ids(resource: Resource) -> list[str]:
 
 def supplies_for(part: Resource, before: Sequence[Sequence[Resource]], node: Node) -> Supplies:
     """Return what a primitive may lack on a node. `before` has the instances of each of its predecessors."""
-    mounts, addresses, creators = [_mount_of(part, parameters(part, node))], [], []
+    mounts, addresses, creators = [mount_of(part, parameters(part, node))], [], []
     paths: list[str] = []
     for instances in before:
         first = instances[0]
         kind, values = first.xml.get("type"), parameters(first, node)
-        if mount := _mount_of(first, values):
+        if mount := mount_of(first, values):
             mounts.append(mount)
         elif kind in _CREATE_NOTHING or any(_is_complete_on(each, node) for each in instances):
             continue
@@ -107,18 +108,25 @@ def validates_a_device(part: Resource) -> bool:
     return part.xml.get("type") in _ON_DEVICES
 
 
+def validates_an_interface(part: Resource) -> bool:
+    return part.xml.get("type") in _ON_INTERFACES
+
+
 def _is_complete_on(instance: Resource, node: Node) -> bool:
     """Return True if the instance has created all that it can on this node."""
     return node in instance.active and (instance.orig_role is Role.PROMOTED or not instance.top.promotable)
 
 
-def _mount_of(part: Resource, values: Mapping[str, str]) -> str:
+def mount_of(part: Resource, values: Mapping[str, str]) -> str:
     kind = part.xml.get("type") or ""
     if kind == "Filesystem":
         return _path(values.get("directory") or values.get("2") or "")
-    if not kind.endswith(".mount"):
-        return ""
-    escaped = "/" + kind.removesuffix(".mount").replace("-", "/")  # systemd.unit(5), "String escaping"
+    return point_of_mount_unit(kind) if kind.endswith(".mount") else ""
+
+
+def point_of_mount_unit(name: str) -> str:
+    """Return the mount point of a unit such as srv-data.mount. It is "" for the root."""
+    escaped = "/" + name.removesuffix(".mount").replace("-", "/")  # systemd.unit(5), "String escaping"
     return _path(re.sub(r"\\x([0-7][0-9a-f])", lambda code: chr(int(code[1], 16)), escaped))
 
 

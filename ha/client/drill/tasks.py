@@ -6,11 +6,20 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ha.cib.language.preflight import Preflight, PreflightError, read_preflight
-from ha.client.drill.supplies import Predecessors, Supplies, supplies_for, validates_a_device
+from ha.client.drill.model import Circumstances
+from ha.client.drill.supplies import (
+    Predecessors,
+    Supplies,
+    mount_of,
+    supplies_for,
+    validates_a_device,
+    validates_an_interface,
+)
 from ha.client.source.names import unknown_name
-from ha.client.status.drills import definition_of, instances_by_id, short_digest, why_unwatched
+from ha.client.status.drills import definition_of, instances_by_id, is_rolling, short_digest, why_unwatched
 from ha.crm.model import FEATURE_SET
 from ha.drill.model import Subject
 from ha.lrm.msg import Resource as Agent
@@ -47,6 +56,7 @@ class Task(Struct, frozen=True):
     """Its findings are warnings of the status."""
     validates_a_device: bool = False
     preflight_mistake: str = ""
+    validates_an_interface: bool = False
 
     @property
     def digest(self) -> str:
@@ -73,6 +83,18 @@ def tasks_of(cluster: Cluster, name: str | None = None) -> list[Task]:
     return tasks
 
 
+def circumstances_of(cluster: Cluster, *, compares_nodes: bool) -> Circumstances:
+    parts = list(view.primitives(cluster.resources))
+    units = (each.xml.get("type") or "" for each in parts if each.xml.get("class") != "ocf")
+    machines = tuple(node.name for node in cluster.nodes if not _why_omitted(node))
+    return Circumstances(
+        cluster.now,
+        is_rolling=is_rolling(cluster),
+        services=frozenset((*(x.xml_id for x in parts), *(x.removesuffix(".service") + ".service" for x in units))),
+        machines=machines if compares_nodes else (),
+    )
+
+
 def _named(cluster: Cluster, name: str) -> Resource:
     everything = [each for top in cluster.resources for each in with_descendants(top) if not each.removed]
     if found := next((each for each in everything if name in (each.xml_id, each.id)), None):
@@ -97,7 +119,20 @@ def _task(instances: list[Resource], before: list[list[Resource]], nodes: list[N
     asked.sort(key=lambda node: (node not in roles, roles.get(node) is not Role.PROMOTED))
     preflight, mistake = _preflight(part)
     sites = {node.name: _site(part, before, preflight, node, is_running=node in roles) for node in asked}
-    return Task(name, definition_of(part), sites, omitted, not exemption, validates_a_device(part), mistake)
+    return Task(
+        name, definition_of(part), _with_reference(sites), omitted, not exemption, validates_a_device(part), mistake,
+        validates_an_interface(part),
+    )  # fmt: skip
+
+
+def _with_reference(sites: dict[str, Site]) -> dict[str, Site]:
+    """Have the first node report what the resource uses, and what the standbys' missing predecessors have written."""
+    standbys = [each for each in sites.values() if not each.is_running]
+    if not standbys or len(standbys) == len(sites):
+        return sites
+    node, site = next(iter(sites.items()))
+    creators = tuple(dict.fromkeys(name for each in standbys for name in each.supplies.creators))
+    return sites | {node: replace(site, subject=replace(site.subject, wants_use=True, creators=creators))}
 
 
 def _why_omitted(node: Node) -> str:
@@ -115,6 +150,7 @@ def _site(part: Resource, before: list[list[Resource]], preflight: Preflight, no
         min(int(meta["timeout"]), MAX_VALIDATION_MS) if part.xml.get("class") == "ocf" else 0,
         preflight=preflight, mounts=supplies.mounts,
         supplied=(*supplies.mounts, *supplies.paths, *supplies.addresses), creators=supplies.creators,
+        own_mount="" if part.top.is_clone else mount_of(part, parameters(part, node)),
     )  # fmt: skip
     return Site(subject, supplies, is_running)
 

@@ -14,13 +14,15 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ha.attrd.model import VALUE_LIMIT
+from ha.cib.language.options import ClusterOptions
 from ha.cib.language.preflight import ATTRIBUTES
 from ha.client.errors import ClientError
 from ha.client.problems import Problem, Unchecked, not_checked
-from ha.client.source import shared_records
+from ha.client.source import roll_record, shared_records
 from ha.client.source.member_reports import MemberReport
 from ha.client.source.optional import ANSWER_TIMEOUT_MS
 from ha.client.status.model import Finding
+from ha.config.name_lists import listed
 from ha.lib.masking import mask_value
 from ha.pe import view
 from ha.pe.model.cluster import Cluster, Node, Resource
@@ -28,22 +30,37 @@ from ha.pe.model.roles import Role, parse_role
 from ha.root import Root
 
 OWNER, NAME = "#readiness", "resource-drill"
+OPTION = ClusterOptions.resource_drill_interval_ms.name
 EARLIER_RELEASE = "it runs an earlier release"
 """It must keep its words, because release 0.4.0 recognises it in the record."""
-NEEDS_UPGRADE, UNANSWERED, INCOMPLETE = UNCHECKED_CODES = "drill-needs-upgrade", "drill-unanswered", "drill-incomplete"
-"""The last stands for what release 0.4.0 has reported without a code."""
+NEEDS_UPGRADE, UNANSWERED = "drill-needs-upgrade", "drill-unanswered"
+INCOMPLETE = "drill-incomplete"
+"""It stands for what release 0.4.0 has reported without a code."""
+EXCUSED = "drill-excused"
+"""For a test that cannot tell on this standby. No repair ends that, so it is not repeated, and readiness ignores it."""
+IN_ROLL = "drill-in-roll"
+UNCHECKED_CODES = NEEDS_UPGRADE, UNANSWERED, INCOMPLETE, EXCUSED, IN_ROLL
 MIN_INTERVAL_S = 10
 GRACE_S = 1_800
 """How late a drill may be. It can wait for a busy cluster, and then take some minutes."""
-_ENDED_BY_A_START = frozenset({"agent", "unit-unusable", "program-missing", "file-missing", "validation-failed"})
+_ENDED_BY_A_START = frozenset(
+    {"agent", "unit-unusable", "program-missing", "file-missing", "validation-failed", "port-taken"}
+)
 """The problems that a successful start on the node disproves."""
 FAILS_START = _ENDED_BY_A_START | {"preflight-failed"}
 """The problems with which a start on the node would fail. All others may be harmless, or strike later."""
+_NEED_A_STANDBY = frozenset({
+    "account-differs", "certificate-expired", "configuration-differs", "memory-too-small", "package-differs",
+    "port-blocked",
+})  # fmt: skip
+"""The differences from the node with the running resource. They end when the resource moves to their node."""
 
 
 class Found(Struct, frozen=True, omit_defaults=True):
     resource: str
+    """It is "" for a finding about the node itself, which release 0.4.0 ignores."""
     node: str
+    """It is "" for one about all nodes."""
     definition: str
     """The result of `definition_of` for the resource that was drilled."""
     was_running: bool
@@ -66,6 +83,8 @@ class Record(Struct, frozen=True, omit_defaults=True):
     """Why each of these nodes could not be drilled."""
     gap_codes: dict[str, str] = {}
     """The code of each of `gaps`. Release 0.4.0 stores none."""
+    excused: dict[str, tuple[str, ...]] = {}
+    """For each resource: the nodes on which one of its tests could not tell."""
     drilled_at_s: int = 0
     """When all resources were last drilled."""
 
@@ -91,6 +110,8 @@ def load(root: Root) -> Record | None:
 
 def store(root: Root, record: Record) -> None:
     """Store the record, with as many of its findings as fit into an attribute. Raises ClientError."""
+    while len(shared_records.encode(record)) > VALUE_LIMIT and len(record.excused) > 1:
+        record = replace(record, excused=dict(list(record.excused.items())[: len(record.excused) // 2]))
     while len(shared_records.encode(record)) > VALUE_LIMIT and len(record.findings) > 1:
         record = replace(record, findings=record.findings[: len(record.findings) // 2])
     shared_records.store(root, OWNER, NAME, record, 5 * ANSWER_TIMEOUT_MS)
@@ -114,7 +135,11 @@ def current_findings(cluster: Cluster, record: Record | None) -> Iterator[Found]
     for each in record.findings:
         # Where the drill is off, a DC of an earlier release would never end a warning.
         is_recent = isinstance(each.coded, Problem) and cluster.now - each.at_s < GRACE_S
-        if (is_repeated or is_recent) and _still_holds(each, instances.get(each.resource, []), cluster.node(each.node)):
+        if each.resource:
+            holds = _still_holds(each, instances.get(each.resource, []), cluster.node(each.node))
+        else:
+            holds = all(_is_drilled(cluster.node(name)) for name in each.coded.subjects if cluster.node(name))
+        if holds and (is_repeated or is_recent) and (each.coded.code != IN_ROLL or is_rolling(cluster)):
             yield each
 
 
@@ -123,14 +148,29 @@ def drill_findings(cluster: Cluster, record: Record | None, settled_s: int) -> I
     record, interval = record or Record(), interval_s(cluster)
     for each in current_findings(cluster, record):
         yield replace(each.coded, checked_at_s=each.at_s) if isinstance(each.coded, Problem) else each.coded
-    if not interval or sum(not node.is_remote_kind for node in cluster.nodes) < 2:
+    if sum(not node.is_remote_kind for node in cluster.nodes) < 2:
         return
+    if not interval:
+        remedy = f"to turn it on: ha option set {OPTION}=1h"
+        yield not_checked("drill-off", (), f"the standbys are not examined, because the drill is off; {remedy}")
+        return
+    yield from _excuses(cluster, record)
     for name, reason in record.gaps.items():
         if _is_drilled(cluster.node(name)):
             yield not_checked(record.code_of_gap(name), [name], f"the resource drill has left out {name}: {reason}")
     if (cluster.now - record.drilled_at_s - interval if record.drilled_at_s else settled_s) > GRACE_S:
         text = "the resource drill is overdue; to run it now: ha resource drill"
         yield not_checked("drill-overdue", (), text)
+
+
+def _excuses(cluster: Cluster, record: Record) -> Iterator[Unchecked]:
+    """Yield one item for each node on which tests could not tell."""
+    instances = instances_by_id(cluster) if record.excused else {}
+    watched = [name for name in record.excused if name in instances and not why_unwatched(instances[name])]
+    for node in filter(_is_drilled, cluster.nodes):
+        if names := [name for name in watched if node.name in record.excused[name]]:
+            text = f"the drill cannot test all of {listed(names)} on {node.name}; for the reasons: ha resource drill"
+            yield not_checked(EXCUSED, [node.name], text, among=names)
 
 
 def instances_by_id(cluster: Cluster) -> dict[str, list[Resource]]:
@@ -146,13 +186,18 @@ def _still_holds(found: Found, instances: list[Resource], node: Node | None) -> 
     if not instances or not _is_drilled(node) or why_unwatched(instances):
         return False
     is_running = any(node in each.active and not (each.failed or each.pending_action == "start") for each in instances)
-    if is_running and not found.was_running and found.coded.code in _ENDED_BY_A_START:
+    if is_running and not found.was_running and found.coded.code in _ENDED_BY_A_START | _NEED_A_STANDBY:
         return False
     return definition_of(instances[0]) == found.definition
 
 
 def _is_drilled(node: Node | None) -> bool:
     return node is not None and view.is_there(node) and not node.maintenance
+
+
+def is_rolling(cluster: Cluster) -> bool:
+    """Return True while a roll is unfinished, so that the nodes' software differs on purpose."""
+    return any(node.attributes.get(roll_record.ATTRIBUTE) for node in cluster.nodes)
 
 
 def interval_s(cluster: Cluster) -> int:

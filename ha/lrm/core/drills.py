@@ -73,9 +73,15 @@ class Drills:
         request = self._waiting.popleft()
         self._job, self._drill = DRILL_JOB_PREFIX + self._jobs.new_job_id(), request.drill
         results, _ = self._resources.history()
-        earlier = {each.resource.id: each.last_run_s for each in results if each.operation in STARTS}
+        starts = {each.resource.id: each for each in results if each.operation in STARTS}
         ages_ms = {name: self._outbox.now - at for name, (_, at) in self._starts.items()}
-        job = RunDrillJob(job=self._job, request=request, start_ages_ms=ages_ms, start_times_s=earlier)
+        job = RunDrillJob(
+            job=self._job,
+            request=request,
+            start_ages_ms=ages_ms,
+            start_times_s={name: each.last_run_s for name, each in starts.items()},
+            start_durations_ms={name: each.exec_ms for name, each in starts.items()},
+        )
         self._outbox.emit(Execute(f"drill {self._job}", job))
 
     def _interrupted(self, drill: str, reason: str) -> None:

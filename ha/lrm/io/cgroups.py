@@ -22,7 +22,7 @@ import hashlib
 import os
 from collections.abc import Mapping
 from pathlib import Path
-from urllib.parse import quote
+from urllib.parse import quote, unquote
 
 from ha.lib import proc
 from ha.lrm.model.limits import describe_events
@@ -213,6 +213,11 @@ def own_group() -> Path:
         raise FileNotFoundError(2, "has no entry for this process", "cgroup v2")
     own = Path(mount) / os.path.relpath(group, "/")
     return own.parent if own.name == CLUSTER else own
+
+
+def resource_of_group(name: str) -> str:
+    """Return the id of the resource whose group has this directory name, or "" for any other group."""
+    return unquote(name.removeprefix("r-")) if name.startswith("r-") and "." not in name else ""
 
 
 def _name(resource_id: str) -> str:

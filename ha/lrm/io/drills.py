@@ -30,10 +30,15 @@ def run_drill(root: Root, node: str, runners: Runners, order: RunDrillJob, then:
     request, now_ms = order.request, time.time_ns() // 1_000_000 - CLOCK_MARGIN_MS
     starts = {name: seconds * 1000 for name, seconds in order.start_times_s.items()}
     starts |= {name: now_ms - age_ms for name, age_ms in order.start_ages_ms.items()}
+    # The time of a result is rounded down to a whole second.
+    spans = {
+        name: (max(seconds * 1000, starts[name]), (seconds + 1) * 1000 + order.start_durations_ms.get(name, 0))
+        for name, seconds in order.start_times_s.items()
+    }
     job = Job(
         id=order.job, argv=(sys.executable, "-I", "-m", "ha.drill"),
         environment={name: os.environ[name] for name in _INHERITED if name in os.environ} | {"HA_ROOT": root.prefix},
-        stdin=b"%s\n%s\n" % (request.plan, msgspec.json.encode(starts)),
+        stdin=b"%s\n%s\n%s\n" % (request.plan, msgspec.json.encode(starts), msgspec.json.encode(spans)),
         timeout_ms=min(max(request.timeout_ms, 1), MAX_TIMEOUT_MS), max_stdout_bytes=MAX_REPORT_BYTES,
         title=f"ha-runner {node} drill",
     )  # fmt: skip

@@ -123,6 +123,8 @@ class RunDrillJob(msgspec.Struct, frozen=True, kw_only=True):
     """The time since each resource was asked to start. The job takes a newer file for that resource's own."""
     start_times_s: dict[str, int]
     """The less exact Unix times of starts, which include those under an earlier lrmd."""
+    start_durations_ms: dict[str, int] = {}
+    """How long each of the latter has taken."""
 
 
 class KillAgent(msgspec.Struct, frozen=True, kw_only=True):
