@@ -47,7 +47,7 @@ def remaining_processes(unit: str, path: str) -> Generator[Step, Any, list[Proce
     """Return the processes that keep an inactive or failed unit from counting as stopped."""
     if not unit.endswith((".service", ".scope")):
         return []  # the helpers of a mount or socket are not the resource
-    processes = yield from _processes(unit, path)
+    processes = yield from all_processes(unit, path)
     if not processes or not unit.endswith(".service"):
         return processes
     if (yield from get_property(path, SERVICE, "KillMode", str)) != "process":
@@ -70,7 +70,7 @@ def await_exec(unit: str, path: str) -> Generator[Step, Any, None]:
     pause = Pause(EXEC_POLL_MS, f"{unit} to execute its program")
     for _ in range(EXEC_POLLS):
         main = yield from get_property(path, SERVICE, "MainPID", int)
-        processes = yield from _processes(unit, path)
+        processes = yield from all_processes(unit, path)
         yield pause  # after the look, so that systemd also has time to notice a program that exits at once
         if not any(process.pid == main and BEFORE_EXEC.fullmatch(process.command) for process in processes):
             return
@@ -83,7 +83,8 @@ def describe(processes: list[Process]) -> str:
     return f"process {pids}" if len(processes) == 1 else f"processes {pids}{more}"
 
 
-def _processes(unit: str, path: str) -> Generator[Step, Any, list[Process]]:
+def all_processes(unit: str, path: str) -> Generator[Step, Any, list[Process]]:
+    """Return the processes in the unit's control group, and its main process."""
     try:
         rows = single_value((yield Ask("GetUnitProcesses", "s", (unit,))), list)
     except Refused as refusal:

@@ -207,6 +207,11 @@ def main_pid(unit: str) -> Generator[Step, Any, int]:
     return pid
 
 
+def loaded_path(unit: str) -> Generator[Step, Any, str]:
+    """Return the unit's object path, or "" if systemd has not loaded it."""
+    return (yield from _find("GetUnit", unit))
+
+
 def list_units() -> Generator[Step, Any, tuple[str, ...]]:
     """Return the sorted resource names of all units whose type is useful as a resource."""
     names: set[str] = set()

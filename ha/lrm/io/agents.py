@@ -142,12 +142,12 @@ class AgentAdapter:
             case RunDrillJob():
                 run_drill(self._root, self._loop.node, self._runners, request, partial(self._loop.finish, operation))
             case AwaitAgent(job=job):
-                agent_class = request.resource.agent_class
+                resource = request.resource
                 # A systemd unit never has a result in the spool.
-                agent_class = "lsb" if agent_class == "service" else agent_class
+                resource = replace(resource, agent_class="lsb") if resource.agent_class == "service" else resource
                 adopted_job = spooled_job(self._spool, job)
                 self._runners.await_end(
-                    job, lambda end: self._finish(operation, adopted_job, agent_class, request.operation, end)
+                    job, lambda end: self._finish(operation, adopted_job, resource, request.operation, end)
                 )
             case KillAgent(job=job):
                 if not self._units.kill(job):
@@ -268,7 +268,7 @@ class AgentAdapter:
             limited = "" if request.operation in LEAVE_NO_PROCESS and not request.interval_ms else resource.id
             self._runners.start(
                 job,
-                lambda end: self._finish(operation, job, agent_class, request.operation, end, stamp, limited),
+                lambda end: self._finish(operation, job, resource, request.operation, end, stamp, limited),
                 RECURRING_WAIT_MS if request.interval_ms else 0,
             )
         except CallError as error:
@@ -326,7 +326,7 @@ class AgentAdapter:
 
         def on_end(end: End) -> None:
             self._runners.drop(job.id)
-            self._finish(operation, job, "ocf", "alert", end)
+            self._finish(operation, job, Resource("", "ocf", request.path), "alert", end)
 
         try:
             self._runners.start(job, on_end)
@@ -350,7 +350,7 @@ class AgentAdapter:
         self._loop.finish(operation, result)
 
     def _finish(
-        self, operation: str, job: Job, agent_class: str, action: str, end: End, stamp: int = 0, limited: str = ""
+        self, operation: str, job: Job, resource: Resource, action: str, end: End, stamp: int = 0, limited: str = ""
     ) -> None:
         """Pass an agent's result to the core, with the job's secrets masked.
 
@@ -358,11 +358,15 @@ class AgentAdapter:
         """
 
         def finish(known: set[str]) -> None:
-            result = agent_result(agent_class, action, end, known)
+            result = agent_result(resource.agent_class, action, end, known)
             if limited and result.rc not in RUNNING and (reached := self._cgroups.describe_enforcement(limited)):
                 reason = f"{result.exit_reason}; {reached}" if result.exit_reason else reached
                 result = replace(result, exit_reason=reason)
-            self._loop.finish(operation, replace(result, agent_stamp=stamp))
+            result = replace(result, agent_stamp=stamp)
+            if resource.agent_class == "lsb":
+                self._units.review_script(resource.agent_type, action, result, partial(self._loop.finish, operation))
+            else:
+                self._loop.finish(operation, result)
 
         if not end.has_output:
             finish(set())

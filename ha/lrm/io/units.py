@@ -3,14 +3,17 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from ha.lrm.core.unit_daemons import survey
 from ha.lrm.core.unit_steps import BusFailure
 from ha.lrm.core.units import UnitOutcome, action, exists, list_units, main_pid
+from ha.lrm.io.unit_daemons import SURVEY_TIMEOUT_MS, UnitDaemons
 from ha.lrm.model import codes
 from ha.lrm.model.execution import AgentResult, MetadataRead
-from ha.lrm.model.units import unit_metadata, unit_name
+from ha.lrm.model.units import UNIT_NAME, unit_metadata, unit_name
 from ha.lrm.msg import ExecutionStatus
 from ha.root import Root
 from ha.shell.loop import Loop
@@ -30,6 +33,8 @@ class UnitAdapter:
         self._bus: SystemBus | None = None
         self._running: dict[str, Callable[[], None]] = {}
         """The function that aborts each running operation, by job id."""
+        self._daemons = UnitDaemons(root.run_dir / "units-with-daemon", loop, self._survey)
+        self._has_systemd = not root.prefix and os.path.isdir(DROP_INS)
 
     def close(self) -> None:
         if self._bus is not None:
@@ -52,13 +57,21 @@ class UnitAdapter:
 
         def ended(outcome: object) -> None:
             self._running.pop(job, None)
-            on_end(_result(operation, outcome, started_ms, self._loop.now()))
+            self._daemons.review(unit, operation, _result(operation, outcome, started_ms, self._loop.now()), on_end)
 
         self._running[job] = lambda: None
         abort = self._system_bus().run(action(operation, unit), timeout_ms, ended, is_stop=operation == "stop")
         if job in self._running:
             self._running[job] = abort
         return None
+
+    def review_script(
+        self, name: str, operation: str, result: AgentResult, then: Callable[[AgentResult], None]
+    ) -> None:
+        """Call `then` with the result of an init script. Many scripts only pass on the state of their unit."""
+        if self._has_systemd and UNIT_NAME.fullmatch(name):
+            return self._daemons.review(f"{name.removesuffix('.sh')}.service", operation, result, then)
+        return then(result)
 
     def kill(self, job: str) -> bool:
         """Abort the job and return True if it is a unit operation. Otherwise return False."""
@@ -112,6 +125,9 @@ class UnitAdapter:
             return then(MetadataRead(rc=0, checksum=checksum, xml=unit_metadata(agent_type)))
 
         self.if_exists(agent_type, answered)
+
+    def _survey(self, unit: str, then: Callable[[object], None]) -> None:
+        self._system_bus().run(survey(unit), SURVEY_TIMEOUT_MS, then)
 
     def _system_bus(self) -> SystemBus:
         if self._bus is None:

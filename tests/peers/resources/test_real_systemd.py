@@ -130,6 +130,43 @@ def test_ordinary_units_stop(node, systemd, settings, survives):
     assert alive(pid) == survives
 
 
+GENERATED = SURVIVORS["init script"][1]
+
+
+@pytest.mark.parametrize("kind", ["systemd", "service"])
+def test_an_active_unit_without_its_daemon_is_degraded_until_its_restart(node, systemd, kind):
+    daemon = add_script(systemd, "setsid sleep 1000 & echo $! >$1", f"{GENERATED}\nKillMode=control-group")
+    assert node.run("start", "web", kind).rc == 0
+    pid = daemon()
+    wait_for((node.root.run_dir / "units-with-daemon/web.service").exists, "lrmd knows the daemon without a monitor")
+    assert node.run("monitor", "web", kind).rc == 0
+    os.kill(pid, signal.SIGKILL)
+    wait_for(lambda: not alive(pid), "the daemon has exited")
+    result = node.run("monitor", "web", kind)
+    assert (result.rc, "systemctl restart web.service" in result.exit_reason) == (190, True)
+    node.kill()
+    node.start()
+    assert node.run("monitor", "web", kind).rc == 190
+    systemd.call("RestartUnit", "ss", "web.service", "replace")
+    wait_for(lambda: node.run("monitor", "web", kind).rc == 0, "the warning ends")
+    assert node.run("stop", "web", kind).rc == 0
+    assert not any((node.root.run_dir / "units-with-daemon").iterdir())
+
+
+@pytest.mark.parametrize(
+    ("script", "settings"),
+    [("sleep 1.5 & echo $! >$1", GENERATED), ("setsid sleep 1.5 & echo $! >$1", SURVIVORS["launcher"][1])],
+    ids=["init script", "oneshot"],
+)
+def test_a_helper_that_lingers_is_no_daemon(node, systemd, script, settings):
+    helper = add_script(systemd, script, settings)
+    assert node.run("start", "web", "systemd").rc == 0
+    pid = helper()
+    assert node.run("monitor", "web", "systemd").rc == 0
+    wait_for(lambda: not alive(pid), "the helper has exited")
+    assert node.run("monitor", "web", "systemd").rc == 0
+
+
 NEVER_ACTIVE = {
     "unmet condition": (SLEEP, "ConditionPathExists=/nonexistent"),
     "missing program": ("ExecStart=/nonexistent", ""),
