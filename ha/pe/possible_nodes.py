@@ -4,15 +4,17 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from itertools import pairwise
 
 from lxml import etree
 
 from ha.cib.language import scores
 from ha.pe.core.constraints.section import read_constraints
+from ha.pe.core.kinds.clone import Clone
 from ha.pe.core.kinds.group import Group
-from ha.pe.model.cluster import Cluster, Location, Resource
+from ha.pe.core.status.history_facts import masks_probe_failure
+from ha.pe.model.cluster import Cluster, FailedOperation, Location, Resource
 from ha.pe.model.enums import Discovery
 from ha.pe.model.roles import Role
 from ha.pe.view import primitives, view_of
@@ -39,6 +41,32 @@ def possible_nodes(cluster: Cluster) -> dict[str, frozenset[str]]:
             possible[resource.xml_id] = _located(resource, own)
     _follow_colocations(cluster, possible)
     return {name: nodes | active[name] for name, nodes in possible.items()}
+
+
+def relevant_failures(cluster: Cluster) -> list[FailedOperation]:
+    """Return the recorded failures, except probes that miss a resource's software on a node that never runs it."""
+    possible = possible_nodes(cluster) if any(masks_probe_failure(each.element) for each in cluster.failed) else {}
+
+    def is_needless(failure: FailedOperation) -> bool:
+        resource = cluster.find(failure.resource_id) if masks_probe_failure(failure.element) else None
+        if resource is None or failure.node.is_bundle_node or not possible.get(resource.xml_id):
+            return False
+        return failure.node.name not in possible[resource.xml_id]
+
+    return [each for each in cluster.failed if not is_needless(each)]
+
+
+def matters_at_boot(resource: Resource, node: str, possible: Collection[str]) -> bool:
+    """Return True if a node that starts the primitive's service at boot may run it against the cluster's decision.
+
+    `possible` has the primitive's `possible_nodes`. The cluster wants the service on that node anyway if no other may
+    run it, or if it is a clone with an instance for each. Maintenance passes, so it does not count as unmanaged.
+    """
+    if not (resource.managed or resource.maintenance):
+        return False
+    clone = resource.outermost
+    instances = clone.clone_max if isinstance(clone, Clone) else 1
+    return node not in possible or instances < len(possible)
 
 
 def _lineage(resource: Resource | None) -> Iterator[Resource]:

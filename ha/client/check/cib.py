@@ -7,11 +7,12 @@ error. An unknown parameter, meta attribute or node is a warning.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 
 from ha.cib.language import preflight, tolerance
 from ha.cib.language.options import ClusterOptions
 from ha.client.check.cib_traps import traps
+from ha.client.check.concerns import Concerns
 from ha.client.check.fence_traps import fence_traps
 from ha.client.check.resource_checks import ResourceChecks
 from ha.client.check.two_nodes import is_pair
@@ -31,6 +32,7 @@ from ha.root import Root
 
 POLICY = ClusterOptions.no_quorum_policy.name
 PREVENT_A_START = ("agent", "missing-parameter")
+ABOUT_SOFTWARE = ("agent", "metadata", "enabled-at-boot")
 NOT_IN_VALUE_ERRORS = (*(META_WORDS.keys() - {"target-role"}), *preflight.ATTRIBUTES.values())
 
 
@@ -53,7 +55,15 @@ def errors(root: Root, cluster: Cluster, catalog: Catalog) -> Iterator[Problem]:
     yield from checks.value_errors()
     if chosen_file() is None:
         yield from checks.command_errors(root)
-        yield from _agent_errors(cluster, catalog)
+        yield from _of_this_node(root, cluster, _agent_errors(cluster, catalog))
+
+
+def _of_this_node(root: Root, cluster: Cluster, findings: Iterable[Problem]) -> Iterable[Problem]:
+    """Leave out the findings about this node's software that do not matter here, as on a node that only votes."""
+    if chosen_file() is not None or cluster.node(root.node_name()) is None:
+        return findings
+    concerns = Concerns(cluster, root.node_name())
+    return (each for each in findings if each.code not in ABOUT_SOFTWARE or concerns.applies(each))
 
 
 def _agent_errors(cluster: Cluster, catalog: Catalog) -> Iterator[Problem]:
@@ -77,9 +87,9 @@ def warnings(root: Root, data: bytes, cluster: Cluster, catalog: Catalog) -> Ite
     yield from () if cluster.fencing_enabled else _without_fencing(cluster, is_pair=is_pair(root, cluster))
     active = _active(cluster)
     for configuration in cluster.document.root.findall("configuration"):
-        for each in validator.validate(configuration, catalog, offline=chosen_file() is not None, with_cycles=False):
-            if not _is_reported(each) and not _is_error(each, active):
-                yield _finding(each, is_error=False)
+        found = validator.validate(configuration, catalog, offline=chosen_file() is not None, with_cycles=False)
+        others = (each for each in found if not _is_reported(each) and not _is_error(each, active))
+        yield from _of_this_node(root, cluster, (_finding(each, is_error=False) for each in others))
     yield from (*traps(cluster), *fence_traps(data))
     checks = ResourceChecks(cluster)
     yield from checks.remote_warnings()

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterable, Iterator
-from functools import cache
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -17,13 +16,13 @@ from msgspec.structs import replace
 from ha.attrd.msg import NODE_CHECK
 from ha.cib.model.version import version_of
 from ha.client.check.boot import Boot, read_boot
+from ha.client.check.concerns import ABOUT_A_RESOURCE as ABOUT_A_RESOURCE
+from ha.client.check.concerns import Concerns
 from ha.client.check.fence_traps import PROGRAMS
 from ha.client.problems import Problem
 from ha.client.source import shared_records
 from ha.lib.masking import mask
 from ha.pe.model.cluster import Cluster
-from ha.pe.possible_nodes import possible_nodes
-from ha.pe.view import primitives
 from ha.root import Root
 
 LIFETIME_S = 35 * 60
@@ -31,9 +30,9 @@ MAX_FINDINGS = 50
 MAX_TEXT_CHARACTERS = 500
 """With these two limits, a record fits into an attribute."""
 
-ABOUT_A_RESOURCE = ("agent", "metadata", "enabled-at-boot", "check", "dlm")
-"""The codes whose first subject is a resource or its template."""
-_THREATENING_WARNINGS = ("agent", "metadata", "enabled-at-boot", "pacemaker-running", "dlm", "no-realtime", "fips")
+_THREATENING_WARNINGS = (
+    "agent", "metadata", "enabled-at-boot", "pacemaker-running", "dlm", "no-realtime", "fips", "guests-stopped-early",
+)  # fmt: skip
 _ERRORS_IN_EVERY_STATUS = (
     "no-fence-device", "option-conflict", "value", "constraint", "order-cycle", "missing-parameter", "disk",
     "tie-breaker",
@@ -91,17 +90,9 @@ def share(root: Root, files: str, cluster: Cluster, findings: Iterable[Problem])
 
 def takeover_threats(node: str, cluster: Cluster, findings: Iterable[Problem]) -> Iterator[Problem]:
     """Yield those findings of a node that belong in its record."""
-    own = cluster.node(node)
-    name = node if own is None else own.name
-    places = cache(lambda: possible_nodes(cluster))
-    for each in (each for each in findings if _is_threat(node, cluster, each)):
-        nodes = places().get(each.subjects[0]) if each.code in ABOUT_A_RESOURCE else None
-        if nodes is None:
-            yield each
-        elif each.code == "enabled-at-boot":  # it also starts on a node that the constraints exclude
-            if nodes != {name} and _is_managed(cluster, each.subjects[0]):
-                yield each
-        elif name in nodes and len(nodes) > 1:
+    concerns = Concerns(cluster, node)
+    for each in findings:
+        if _is_threat(node, cluster, each) and concerns.applies(each) and not concerns.has_one_place(each):
             yield each
 
 
@@ -119,11 +110,6 @@ def _is_threat(node: str, cluster: Cluster, found: Problem) -> bool:
             return topic == node
         case _:
             return found.code in _THREATENING_WARNINGS
-
-
-def _is_managed(cluster: Cluster, name: str) -> bool:
-    """Return False if the resource is configured as unmanaged. Maintenance passes, so it does not count."""
-    return any(each.managed or each.maintenance for each in primitives(cluster.resources) if each.xml_id == name)
 
 
 def _short(text: str) -> str:

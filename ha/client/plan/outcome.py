@@ -14,6 +14,7 @@ from ha.client.plan.model import Plan, Step, configured_name
 from ha.pe import view
 from ha.pe.degradations import degradations
 from ha.pe.model.cluster import Cluster, Resource
+from ha.pe.possible_nodes import relevant_failures
 
 _PENDING = "-1"
 
@@ -123,7 +124,7 @@ def _failed_operations(plan: Plan, cluster: Cluster) -> tuple[list[Failure], lis
     """
     concerned = {configured_name(step.resource) for step in plan.steps}
     failures = []
-    for failure in cluster.failed:
+    for failure in relevant_failures(cluster):
         name, entry = configured_name(failure.resource_id), failure.element
         if name in concerned and _is_since(entry.get("last-rc-change"), plan) and not view.is_degraded(entry):
             is_probe = entry.get("operation") == "monitor" and entry.get("interval") == "0"

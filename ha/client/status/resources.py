@@ -5,8 +5,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
 
+from ha.cib.language import notifications
 from ha.cib.language.history import has_never_started
 from ha.cib.language.rules import evaluate
+from ha.cib.language.values import is_true
 from ha.client.problems import Problem, error, warning
 from ha.client.status.carriers import remedy_for_link
 from ha.client.status.instances import WantedInstances
@@ -19,6 +21,7 @@ from ha.pe.core.status.failcounts import fail_count, failed_tasks, has_fail_coun
 from ha.pe.degradations import degradations
 from ha.pe.model.cluster import Cluster, Node, Resource
 from ha.pe.model.roles import Role
+from ha.pe.possible_nodes import relevant_failures
 from ha.pe.view import agent_name, is_degraded, is_there, primitives, reason_of
 
 
@@ -133,6 +136,7 @@ def resource_problems(cluster: Cluster, statuses: Sequence[ResourceStatus]) -> I
         yield from _instance_problems(instance, () if instance.id in explained else failing_nodes)
     for resource in cluster.resources:
         yield from _not_promoted(resource.bundled_resource or resource)
+        yield from _without_notify(resource)
     yield from _manual_constraints(cluster)
 
 
@@ -159,7 +163,7 @@ def _failures(cluster: Cluster, skipped: Collection[str]) -> Iterator[Problem]:
     """Yield one problem for each operation of a resource that has failed."""
     failed: dict[tuple[str, str], dict[str, set[Node]]] = {}
     with_reason = {(each.resource_id, each.node) for each in cluster.failed if not is_degraded(each.element)}
-    for failure in cluster.failed:
+    for failure in relevant_failures(cluster):
         if failure.resource_id in skipped:
             continue
         resource = cluster.find(failure.resource_id)
@@ -270,6 +274,17 @@ def _not_promoted(clone: Resource) -> Iterator[Problem]:
         name = clone.outermost.id
         remedy = f"to see the promotion scores: ha explain {name}"
         yield error("not-promoted", [name], f"no instance of {name} is promoted", remedy)
+
+
+def _without_notify(clone: Resource) -> Iterator[Problem]:
+    """Report a clone whose agent needs notifications and gets none. Its monitors succeed all the same."""
+    if not isinstance(clone, Clone) or is_true(clone.meta.get("notify")):
+        return
+    for member in (each for each in primitives(clone.children[:1]) if each.agent in notifications.AGENTS):
+        parameters: dict[str, str] = {}
+        clone.cluster.read_attributes(member.xml, "instance_attributes", parameters)
+        if found := notifications.without_notify(clone.id, member.agent, parameters, is_promotable=clone.promotable):
+            yield warning("missing-parameter", [clone.id, "notify"], *found)
 
 
 def _manual_constraints(cluster: Cluster) -> Iterator[Problem]:

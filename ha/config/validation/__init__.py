@@ -18,6 +18,6 @@ Each other module has the rules for one subject:
     names                                    references to unknown nodes and resources
     durations, characters                    values that are valid, but probably not what was meant
     conflicts                                an address, mount or service that has two owners
-    databases                                the node list and the clone of our two database agents
+    databases                                the node list of our two database agents
     effects                                  settings that have no effect
 """

@@ -1,16 +1,21 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Finds the settings that ask of a resource what it cannot do: promotion, live migration or an unknown operation."""
+"""Finds the settings that ask of a resource what it cannot do: promotion, live migration or an unknown operation.
+
+Also finds the clones whose agent needs notifications and gets none.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ha.cib.language import notifications
 from ha.cib.language.element import Element
 from ha.cib.language.values import integer, is_true
 from ha.config.agents import Catalog
 from ha.config.spelling import nearest
 from ha.config.validation.attributes import META
 from ha.config.validation.finding import Finding
+from ha.config.validation.parameters import PARAMETERS
 from ha.config.validation.tree import Tree, label
 
 _PROMOTION_WORDS = frozenset(("promoted", "unpromoted", "master", "slave", "promote", "demote"))
@@ -37,6 +42,7 @@ def ability_findings(tree: Tree, catalog: Catalog) -> Iterator[Finding]:
             yield from _promotion_settings(tree, resource)
         if resource.tag == "primitive":
             yield from _missing_actions(tree, resource, catalog, is_promotable=label(resource) not in plain)
+            yield from _without_notify(tree, resource, is_promotable=label(resource) not in plain)
 
 
 def _is_promotable(tree: Tree, resource: Element) -> bool:
@@ -82,6 +88,19 @@ def _not_promotable(place: str, holder: Element, key: str, word: str, name: str)
     text = f"{place}: {key}={word} cannot apply, because {name} is not promotable"
     remedy = f"correct or remove {key}, or make {name} a promotable clone"
     return Finding("warning", "no-effect", label(holder), key, text, value=f"{word} {name}", remedy=remedy)
+
+
+def _without_notify(tree: Tree, primitive: Element, *, is_promotable: bool) -> Iterator[Finding]:
+    agent = tree.agent_of(primitive)
+    if agent is None or (key := (agent.type, agent.agent_class, agent.provider)) not in notifications.AGENTS:
+        return
+    for clone in primitive.iterancestors("clone", "master"):
+        holders = (clone, *tree.configuration.findall("rsc_defaults"))
+        given = ([pair.value for pair in tree.pairs(each, META) if pair.name == "notify"] for each in holders)
+        parameters = tree.values(primitive, PARAMETERS)
+        found = notifications.without_notify(label(clone), key, parameters, is_promotable=is_promotable)
+        if found and not any(map(is_true, next(filter(None, given), []))):
+            yield Finding("warning", "missing-parameter", label(clone), "notify", found[0], remedy=found[1])
 
 
 def _missing_actions(tree: Tree, primitive: Element, catalog: Catalog, *, is_promotable: bool) -> Iterator[Finding]:

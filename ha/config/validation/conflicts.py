@@ -9,7 +9,10 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Hashable, Iterator, Mapping
+from functools import cache
 from typing import NamedTuple
+
+from lxml import etree
 
 from ha.cib.language import scores
 from ha.cib.language.element import Element
@@ -20,6 +23,9 @@ from ha.config.validation.parameters import PARAMETERS
 from ha.config.validation.tree import Tree, label
 from ha.lib.masking import mask_value
 from ha.lrm.model.units import resource_name
+from ha.pe.model.document import CibError
+from ha.pe.possible_nodes import matters_at_boot, possible_nodes
+from ha.pe.view import primitives, view_of
 from ha.runner.secrets import MAGIC
 
 _SERVICE_CLASSES = ("systemd", "service", "lsb")
@@ -42,16 +48,33 @@ def conflict_findings(tree: Tree, catalog: Catalog) -> Iterator[Finding]:
     """Yield a warning for each resource that shares something with an earlier one, or whose service starts at boot."""
     owners: dict[Hashable, Element] = {}
     apart = _kept_apart(tree.configuration)
+    harmless = cache(lambda: _harmless_at_boot(tree.configuration))
     for primitive in tree.primitives:
         agent = tree.agent_of(primitive)
         if agent is None or next(primitive.iterancestors("bundle"), None) is not None:
             continue
         if agent.agent_class in _SERVICE_CLASSES and (command := catalog.command_to_disable(agent)):
-            yield _enabled(label(primitive), agent, command)
+            is_cloned = next(primitive.iterancestors("clone"), None) is not None
+            if not (is_cloned and label(primitive) in harmless()):
+                yield _enabled(label(primitive), agent, command)
         for claim in _claims(agent, tree.values(primitive, PARAMETERS), catalog.known_metadata(agent)):
             first = owners.setdefault(claim.identity, primitive)
             if first is not primitive and not (claim.is_per_node and _are_apart(first, primitive, apart)):
                 yield _shared(label(primitive), label(first), claim)
+
+
+def _harmless_at_boot(configuration: Element) -> set[str]:
+    """Return the primitives whose service may start at boot on any node, since it is not known which node this is."""
+    try:
+        cluster = view_of(b"<cib>%b<status/></cib>" % etree.tostring(configuration, with_tail=False), 0)
+        possible = possible_nodes(cluster)
+    except CibError:
+        return set()  # other rules report why the configuration is invalid
+    return {
+        each.xml_id
+        for each in primitives(cluster.resources)
+        if not any(matters_at_boot(each, node.name, possible[each.xml_id]) for node in cluster.nodes)
+    }
 
 
 def _claims(agent: Agent, values: Mapping[str, str], metadata: Metadata) -> Iterator[Claim]:

@@ -7,11 +7,8 @@ import re
 from collections.abc import Iterator, Sequence
 
 from ha.cib.language import databases
-from ha.cib.language.element import Element
 from ha.cib.language.node_names import find_node_name
-from ha.cib.language.values import is_true
 from ha.config.remote_nodes import defined_nodes
-from ha.config.validation.attributes import META
 from ha.config.validation.finding import Finding, Kind
 from ha.config.validation.parameters import PARAMETERS
 from ha.config.validation.tree import Pair, Tree, label
@@ -21,7 +18,7 @@ NODE_LIST = "node_list"
 
 
 def database_findings(tree: Tree, members: Sequence[str]) -> Iterator[Finding]:
-    """Yield the mistakes in node_list, and a PostgreSQL clone without notifications."""
+    """Yield the mistakes in node_list."""
     for primitive in tree.primitives:
         agent = tree.agent_of(primitive)
         key = agent and (agent.type, agent.agent_class, agent.provider)
@@ -31,8 +28,6 @@ def database_findings(tree: Tree, members: Sequence[str]) -> Iterator[Finding]:
         for pair in tree.inherited_pairs(primitive, PARAMETERS):
             if pair.name == NODE_LIST and pair.value != MAGIC:
                 yield from _node_list(label(primitive), pair, known)
-        if key == databases.POSTGRESQL:
-            yield from _without_notify(tree, primitive)
 
 
 def _node_list(resource: str, pair: Pair, known: Sequence[str]) -> Iterator[Finding]:
@@ -55,13 +50,3 @@ def _node_list(resource: str, pair: Pair, known: Sequence[str]) -> Iterator[Find
     for name in (name for name, own in spellings.items() if own is None):
         text = f"has the unknown node {name!r}, whose server counts as lost, so a failover can be impossible"
         yield finding("node", name, text, f"correct the name or remove it; the nodes are {', '.join(known)}")
-
-
-def _without_notify(tree: Tree, primitive: Element) -> Iterator[Finding]:
-    for clone in primitive.iterancestors("clone", "master"):
-        holders = (clone, *tree.configuration.findall("rsc_defaults"))
-        given = ([pair.value for pair in tree.pairs(each, META) if pair.name == "notify"] for each in holders)
-        if not any(map(is_true, next(filter(None, given), []))):
-            text = f"clone {label(clone)} lacks notify=true, so commits wait after a failover or a replica's stop"
-            remedy = f"add notify: true to the clone, or run: ha resource set {label(clone)} --meta notify=true"
-            yield Finding("warning", "missing-parameter", label(clone), "notify", text, remedy=remedy)

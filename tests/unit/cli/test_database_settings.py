@@ -4,9 +4,12 @@
 import pytest
 from lxml import etree
 
+from ha.client.status.from_cib import status_of
 from ha.config.agents import Catalog
 from ha.config.validation.validator import validate
+from ha.pe.view import view_of
 from tests.unit.cli.test_validation import FakeAgents, pairs
+from tests.unit.pe.small_cib import NOW, cib
 
 
 def findings(node_list, agent="PostgreSQL", notify="true", defaults=None, nodes=("n1", "n2", "N3")):
@@ -38,6 +41,33 @@ def test_a_mistake_in_node_list_is_named_with_its_remedy(agent, node_list, mista
 def test_postgresql_needs_notifications(notify):
     (found,) = findings("n1 n2", notify=notify, defaults=notify and {"notify": "true"})
     assert found.endswith("ha resource set db-clone --meta notify=true")
+
+
+PROMOTABLE = {"promotable": "true"}
+
+
+@pytest.mark.parametrize(("agent", "meta", "parameters", "is_named"), [
+    ("heartbeat:redis", PROMOTABLE, {}, True),
+    ("heartbeat:redis", PROMOTABLE | {"notify": "true"}, {}, False),
+    ("heartbeat:redis", {}, {}, False),
+    ("heartbeat:PostgreSQL", PROMOTABLE, {}, True),
+    ("heartbeat:pgsql", PROMOTABLE, {"rep_mode": "sync"}, True),
+    ("heartbeat:pgsql", PROMOTABLE, {"rep_mode": "slave"}, False),
+    ("linbit:drbd", PROMOTABLE, {}, True),
+    ("linbit:drbd", PROMOTABLE, {"ignore_missing_notifications": "true"}, False),
+    ("heartbeat:galera", PROMOTABLE, {}, False),
+    ("pacemaker:Stateful", PROMOTABLE, {}, False),
+])  # fmt: skip
+def test_the_status_and_the_check_name_a_clone_that_needs_notifications(agent, meta, parameters, is_named):
+    provider, name = agent.split(":")
+    text = cib(
+        resources=f'<clone id="c">{pairs("meta_attributes", "c", meta)}<primitive id="db" class="ocf" '
+        f'provider="{provider}" type="{name}">{pairs("instance_attributes", "db", parameters)}</primitive></clone>'
+    )
+    checked = [each for each in validate(etree.fromstring(text)[0], Catalog(FakeAgents())) if each.key == "notify"]
+    shown = [each for each in status_of(view_of(text, NOW)).problems if each.id == "missing-parameter:c,notify"]
+    assert [each.severity for each in shown] == ["warning"] * is_named
+    assert [(each.severity, each.text) for each in checked] == [(each.severity, each.text) for each in shown]
 
 
 def test_valid_settings_and_other_agents_raise_no_alarm():
