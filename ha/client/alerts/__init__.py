@@ -16,5 +16,6 @@ threats        the same for the warnings about readiness               pure
 wording        their text                                              pure
 release_0_3    the history as that release stores and reads it         pure
 formats        the requests that each kind of service takes            pure
+pauses         how long a service wants to be left alone                pure
 mail, webhook  sendmail and HTTP
 """

@@ -41,6 +41,8 @@ _SUPPRESS_EMBEDS = 4
 class Request(Struct, frozen=True):
     body: bytes
     headers: Mapping[str, str] = {}
+    query: Mapping[str, str] = {}
+    """Parameters for the URL. Those that it has already stay as they are."""
 
 
 def requests_for(notice: Notice, parameters: Mapping[str, str]) -> list[Request]:
@@ -78,8 +80,10 @@ def _teams(notice: Notice) -> Request:
 
 
 def _discord(notice: Notice) -> Request:
+    """Without `wait`, Discord answers with success before it has saved the message, and never reports its loss."""
     content = _code_block(notice.text, DISCORD_BYTES)
-    return _encoded({"content": content, "allowed_mentions": {"parse": []}, "flags": _SUPPRESS_EMBEDS})
+    request = _encoded({"content": content, "allowed_mentions": {"parse": []}, "flags": _SUPPRESS_EMBEDS})
+    return msgspec.structs.replace(request, query={"wait": "true"})
 
 
 def _google_chat(notice: Notice) -> Request:

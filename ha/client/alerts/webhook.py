@@ -5,22 +5,22 @@ from __future__ import annotations
 
 import base64
 import contextlib
-import datetime
-import email.utils
 import http.client
 import ipaddress
 import os
 import ssl
 import string
+import time
 import urllib.request
 from collections.abc import Mapping
-from urllib.parse import SplitResult, quote, unquote_to_bytes
+from urllib.parse import SplitResult, parse_qs, quote, unquote_to_bytes
 
 from ha import __version__
 from ha.client.alerts.formats import Request, requests_for
 from ha.client.alerts.model import DeliveryError, Notice, Refused
+from ha.client.alerts.pauses import pause_s
 from ha.config.alert_addresses import webhook_url
-from ha.config.alert_parameters import proxy_fault, webhook_fault
+from ha.config.alert_parameters import format_of, proxy_fault, webhook_fault
 from ha.lib.tls_client import verifying_context
 
 _TEMPORARY = (407, 408, 425, 429)
@@ -41,13 +41,19 @@ def post(notice: Notice, address: str, parameters: Mapping[str, str], timeout_s:
     opener.add_handler(urllib.request.HTTPSHandler(context=verifying_context()))
     opener.add_handler(urllib.request.UnknownHandler())
     for request in requests_for(notice, parameters):
-        _send(opener, _http_request(request, url), timeout_s)
+        _send(opener, _http_request(request, url), timeout_s, url.path, format_of(parameters))
 
 
-def _send(opener: urllib.request.OpenerDirector, request: urllib.request.Request, timeout_s: float) -> None:
+def _send(
+    opener: urllib.request.OpenerDirector,
+    request: urllib.request.Request,
+    timeout_s: float,
+    path: str,
+    format_name: str,
+) -> None:
     try:
         with opener.open(request, timeout=timeout_s) as answer:
-            code, retry_after = answer.status, answer.headers.get("Retry-After", "")
+            code, headers = answer.status, answer.headers
     except OSError as error:
         cause = error.args[0] if error.args and isinstance(error.args[0], OSError) else error
         raise DeliveryError(_reason(cause, timeout_s)) from None
@@ -58,18 +64,7 @@ def _send(opener: urllib.request.OpenerDirector, request: urllib.request.Request
     text = f"the webhook has answered with HTTP {code} {http.client.responses.get(code, '')}".rstrip()
     if 300 <= code < 500 and code not in _TEMPORARY:
         raise Refused(text)
-    raise DeliveryError(text, _pause_s(retry_after.strip()))
-
-
-def _pause_s(retry_after: str) -> float:
-    """Return the pause that a header Retry-After asks for, in seconds or by a date. An invalid one asks for none."""
-    if retry_after.isascii() and retry_after.replace(".", "", 1).isdigit():
-        return float(retry_after)
-    try:
-        until = email.utils.parsedate_to_datetime(retry_after).replace(tzinfo=datetime.UTC)
-    except (ValueError, OverflowError):
-        return 0
-    return max(0, (until - datetime.datetime.now(datetime.UTC)).total_seconds())
+    raise DeliveryError(text, pause_s(headers, path, format_name, time.time()))
 
 
 def _proxies(url: SplitResult) -> dict[str, str]:
@@ -93,7 +88,10 @@ def _http_request(request: Request, url: SplitResult) -> urllib.request.Request:
         account = unquote_to_bytes(f"{url.username}:{url.password or ''}")
         headers["Authorization"] = f"Basic {base64.b64encode(account).decode()}"
     host = ":".join(part.encode("idna").decode() for part in url.netloc.rpartition("@")[2].split(":"))
-    target = quote(url._replace(netloc=host).geturl(), safe=string.punctuation)
+    given = parse_qs(url.query, keep_blank_values=True)
+    added = (f"{name}={value}" for name, value in request.query.items() if name not in given)
+    query = "&".join(filter(None, (url.query, *added)))
+    target = quote(url._replace(netloc=host, query=query).geturl(), safe=string.punctuation)
     return urllib.request.Request(target, request.body, headers)
 
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """What reaches sendmail and a webhook, and how their failures are reported."""
 
+import email.message
 import email.utils
 import ssl
 import time
@@ -11,6 +12,7 @@ from msgspec.structs import replace
 from ha.client.alerts import wording
 from ha.client.alerts.mail import send_mail
 from ha.client.alerts.model import DeliveryError, Refused
+from ha.client.alerts.pauses import pause_s
 from ha.client.alerts.webhook import post
 from ha.config.alert_addresses import address_fault
 from ha.lib.tls_client import verifying_context
@@ -104,10 +106,10 @@ def test_an_invalid_webhook_address_is_not_repeated(address):
     assert "hush" not in fault
 
 
-def failure(code, retry_after=""):
+def failure(code, retry_after="", path="", form="json"):
     with receiving(Webhook) as hook, pytest.raises(DeliveryError) as raised:
         hook.refusals, hook.retry_after = [code], retry_after
-        post(SAMPLE, hook.url, {}, 60)
+        post(SAMPLE, hook.url + path, {"format": form}, 60)
     return raised.value
 
 
@@ -117,10 +119,31 @@ def test_which_answers_are_final(code, is_final):
 
 
 @pytest.mark.parametrize(
-    ("header", "pause_s"), [("120", 120), ("1.5", 1.5), ("-1", 0), ("soon", 0), ("Sun, 06 Nov 1994 08:49:37 GMT", 0)]
+    ("header", "seconds"), [("120", 120), ("1.5", 1.5), ("-1", 0), ("soon", 0), ("Sun, 06 Nov 1994 08:49:37 GMT", 0)]
 )
-def test_retry_after(header, pause_s):
-    assert failure(429, header).pause_s == pause_s
+def test_retry_after(header, seconds):
+    assert failure(429, header).pause_s == seconds
+
+
+@pytest.mark.parametrize(("form", "path", "seconds"), [
+    ("discord", "/api/webhooks/1/a", 1.7), ("discord", "/api/v6/webhooks/1/a", 1.7), ("discord", "/relay", 1.7),
+    ("slack", "/api/webhooks/1/a/slack", 1.7), ("discord", "/api/v10/webhooks/1/a", 1700),
+    ("slack", "/services/a", 1700), ("json", "/api/webhooks/a", 1700), ("alertmanager", "/api/v2/alerts", 1700),
+])  # fmt: skip
+def test_only_the_earlier_api_of_discord_counts_milliseconds(form, path, seconds):
+    assert failure(429, "1700", path, form).pause_s == seconds
+
+
+@pytest.mark.parametrize(("headers", "seconds"), [
+    ("Retry-After: 43000\nX-RateLimit-Reset-After: 2", 43), ("Retry-After: 2\nX-RateLimit-Reset-After: 1.7", 1.7),
+    ("X-RateLimit-Reset-After: 5", 5), ("Retry-After: 3000\nX-RateLimit-Reset-After: nan", 3), ("", 0),
+    ("Retry-After: Tue, 14 Nov 2023 22:13:50 GMT", 30), ("Retry-After: Tue Nov 14 22:13:50 2023", 30),
+    ("Retry-After: Tue, 14 Nov 2023 23:13:50 +0100", 30), ("Retry-After: 1700000030", 30),
+    ("Retry-After: Tue, 14 Nov 2023 23:00:30 GMT\nDate: Tue, 14 Nov 2023 23:00:00 GMT", 30),
+    ("Retry-After: Tue, 14 Nov 2023 22:13:50 GMT\nDate: today", 30), ("Retry-After: 1600000000", 0),
+])  # fmt: skip
+def test_the_forms_of_a_pause(headers, seconds):
+    assert pause_s(email.message_from_string(headers), "/api/webhooks/1/a", "discord", 1_700_000_000) == seconds
 
 
 def test_retry_after_a_date():

@@ -55,6 +55,16 @@ def test_the_mocks_refuse_the_default_format(service):
         received(service, "json", PROBLEM)
 
 
+@pytest.mark.parametrize(("form", "given", "sent"), [
+    ("discord", "", "?wait=true"), ("discord", "?thread_id=7", "?thread_id=7&wait=true"),
+    ("discord", "?wait=false", "?wait=false"), ("slack", "?a=b", "?a=b"),
+])  # fmt: skip
+def test_discord_is_asked_to_confirm_that_it_has_saved_a_message(form, given, sent):
+    with receiving(Webhook) as hook:
+        post(PROBLEM, f"{hook.url}/hook{given}", {"format": form}, 60)
+    assert [path for path, _ in hook.requests] == [f"/hook{sent}"]
+
+
 def test_the_default_format_has_the_fields_of_earlier_releases():
     (body,) = received(Webhook, "", PROBLEM)
     assert " ".join(body) == "text state cluster node id incident at_ms cause effect duration_ms problems"
