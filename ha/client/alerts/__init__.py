@@ -13,9 +13,10 @@ model          the history and the messages                            pure
 evidence       the failures and errors in the time line and the status  pure
 cases          decides which messages about these are due              pure
 threats        the same for the warnings about readiness               pure
-wording        their text                                              pure
+firing         how long Alertmanager's alerts fire and are repeated     pure
+wording        the messages' text                                      pure
 release_0_3    the history as that release stores and reads it         pure
 formats        the requests that each kind of service takes            pure
-pauses         how long a service wants to be left alone                pure
+pauses         the wait that a webhook's answer asks for                pure
 mail, webhook  sendmail and HTTP
 """

@@ -15,6 +15,7 @@ from collections.abc import Callable, Mapping
 import msgspec
 from msgspec import Struct
 
+from ha.client.alerts.firing import LEAST_FIRING_MS
 from ha.client.alerts.model import Notice
 from ha.config.alert_parameters import FORMAT, ROUTING_KEY, format_of
 
@@ -27,8 +28,6 @@ NTFY_BYTES = 4_000
 """ntfy turns a text of 4,096 bytes into an attachment."""
 FIRING_MS = 3_600_000
 """Alertmanager ends an alert that is not repeated for this long. Its default would do so early in an outage."""
-SAMPLE_FIRING_MS = 120_000
-"""Longer than Alertmanager's usual `group_wait`, because an alert that ends before that notifies nobody."""
 CLOCK_MARGIN_MS = 5_000
 """An end is dated back by this much. Alertmanager ignores one that is in the future by its own clock."""
 
@@ -107,7 +106,7 @@ def _alertmanager(notice: Notice) -> Request:
     """Return an alert for the API v2. The labels identify it, so they are the same in all messages of an incident."""
     name = {"critical": "HaIncident", "warning": "HaNotReady", "info": "HaTest"}[severity := _severity(notice)]
     starts_ms = min(notice.began_ms or notice.at_ms, notice.at_ms - CLOCK_MARGIN_MS)
-    lasts_ms = {"over": -CLOCK_MARGIN_MS, "test": SAMPLE_FIRING_MS}.get(notice.state, FIRING_MS)
+    lasts_ms = {"over": -CLOCK_MARGIN_MS, "test": LEAST_FIRING_MS}.get(notice.state, FIRING_MS)
     alert = {
         "labels": {"alertname": name, "cluster": notice.cluster, "incident": notice.incident, "severity": severity},
         "annotations": {"summary": notice.subject, "description": notice.text},

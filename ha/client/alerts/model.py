@@ -119,3 +119,12 @@ class Threats(Struct):
     """By the warning's id."""
     cases: list[Case] = []
     """Their `errors` are the ids of the warnings that are not over."""
+
+
+class Firing(Struct, frozen=True):
+    """An alert that Alertmanager has got. A DC of release 0.4.0 leaves the record of these alone."""
+
+    since_ms: int
+    """When it was first delivered."""
+    end: Notice | None = None
+    """The message that its case is over."""

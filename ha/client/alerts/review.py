@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """One review for one recipient: reads the cluster, updates the history, and sends the messages that are due.
 
-The history is a shared record (`ha.client.source.shared_records`) that no fencing clears. Two more hold the warnings
-about readiness, and the cases of a partition without quorum, whose history is overwritten when the partitions merge.
+The history is a shared record (`ha.client.source.shared_records`) that no fencing clears. Three more hold the warnings
+about readiness, the alerts that Alertmanager has got, and the cases of a partition without quorum, whose history is
+overwritten when the partitions merge.
 
 A message is stored before it is sent and removed afterwards. If the DC fails in between, the next one sends it again.
 """
@@ -15,10 +16,10 @@ import time
 from collections.abc import Callable, Sequence
 from typing import TypeVar
 
-from ha.client.alerts import cases, threats
+from ha.client.alerts import cases, firing, threats
 from ha.client.alerts.courier import Courier
 from ha.client.alerts.evidence import Evidence
-from ha.client.alerts.model import Case, History, Notice, Refused, Threats
+from ha.client.alerts.model import Case, DeliveryError, Firing, History, Notice, Refused, Threats
 from ha.client.alerts.release_0_3 import from_stored, to_stored
 from ha.client.errors import SourceError
 from ha.client.process.audit import AuditLog
@@ -34,8 +35,8 @@ from ha.root import Root
 
 PROGRAM = "alerts"
 HISTORY_NODE = "#alerts"
-THREATS, MINORITY = "-threats", "-minority"
-"""Appended to the name of the history, for the two other records."""
+THREATS, FIRING, MINORITY = "-threats", "-firing", "-minority"
+"""Appended to the name of the history, for the other records."""
 ATTRD_TIMEOUT_MS = 20_000
 MEMBERS_TIMEOUT_MS = 2_000
 MAX_UNSENT = 20
@@ -55,11 +56,11 @@ class Review:
         self._attribute = hashlib.sha256(receiver.encode()).hexdigest()[:32]
 
     def run(self, since_ms: int, courier: Courier, *, repeats: bool = False) -> None:
-        """Report what has happened after `since_ms`, and with `repeats` each open case again.
+        """Report what has happened after `since_ms`, and with `repeats` the open cases and recent ends again.
 
         Raises ClientError, NotConnected, and what the courier raises for a message that is to be sent again.
         """
-        stored, now_ms = self._load("", History, lambda: History(sentence_keys=set())), int(self._clock.time() * 1000)
+        stored, now_ms = self._load("", History, lambda: History(sentence_keys=set())), self._now_ms()
         known, minority = self._load(THREATS, Threats, Threats), self._load(MINORITY, list[Case], list)
         # The log is read last, so that it has the cause of each error in the status.
         status = read_status(self._root)
@@ -82,19 +83,45 @@ class Review:
             self._store(MINORITY, without_quorum)
         if history.unsent and history.unsent != stored.unsent:
             self._await_members(THREATS if notices else "")
-        reminders = [*cases.reminders(current, evidence), *threats.reminders(tracked, evidence)] if repeats else []
-        if courier.is_ready():
-            self._deliver(history, reminders, courier)
+        if not courier.is_ready():
+            return
+        if repeats:
+            reminders = [*cases.reminders(current, evidence), *threats.reminders(tracked, evidence)]
+            self._deliver_with_repeats(history, reminders, courier)
+        else:
+            self._deliver(history, lambda notice: self._send(notice, courier))
 
-    def _deliver(self, history: History, reminders: Sequence[Notice], courier: Courier) -> None:
-        fresh = {each.incident for each in history.unsent}
+    def _deliver(self, history: History, send: Callable[[Notice], bool]) -> None:
         while history.unsent:
-            is_sent = self._send(notice := history.unsent.pop(0), courier)
+            is_sent = send(notice := history.unsent.pop(0))
             self._store("", history)
             if is_sent:
                 self._log("notice", f"sent {notice.subject}")
-        for notice in (each for each in reminders if each.incident not in fresh):
-            self._send(notice, courier)
+
+    def _deliver_with_repeats(self, history: History, reminders: Sequence[Notice], courier: Courier) -> None:
+        record = self._load(FIRING, dict[str, Firing], dict)
+
+        def keep(changed: dict[str, Firing]) -> None:
+            nonlocal record
+            if changed != record:
+                self._store(FIRING, changed)
+            record = changed
+
+        def send(notice: Notice) -> bool:
+            message, delivered = firing.outgoing(record, notice, self._now_ms())
+            try:
+                is_sent = self._send(message, courier)
+            except DeliveryError:
+                keep(firing.interrupted(record, self._now_ms()))
+                raise
+            keep(delivered if is_sent else firing.without(record, notice.incident))
+            return is_sent
+
+        fresh, pending = {each.incident for each in history.unsent}, [*history.unsent, *reminders]
+        keep(firing.current(record, pending, self._now_ms()))
+        self._deliver(history, send)
+        for notice in [*(each for each in reminders if each.incident not in fresh), *firing.ends(record, pending)]:
+            send(notice)
 
     def _send(self, notice: Notice, courier: Courier) -> bool:
         """Send a message, and return False if it is refused for good."""
@@ -134,6 +161,9 @@ class Review:
                 attributes.await_members(attrd, HISTORY_NODE, self._attribute + suffix, MEMBERS_TIMEOUT_MS)
         except (NotConnected, SourceError) as error:
             self._log("info", f"sending before all members have the record of the message: {error}")
+
+    def _now_ms(self) -> int:
+        return int(self._clock.time() * 1000)
 
     def _log(self, level: Level, text: str) -> None:
         with contextlib.closing(AuditLog(self._root, PROGRAM)) as log:

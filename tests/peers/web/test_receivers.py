@@ -11,11 +11,12 @@ import httpx
 import pytest
 from msgspec.structs import replace
 
-from ha.client.alerts import wording
+from ha.client.alerts import firing, wording
 from ha.client.alerts.model import Refused
 from ha.client.alerts.webhook import post
 from tests.lab.machines import images
 from tests.monitoring_kit import needs
+from tests.real.support.receivers import Webhook, receiving
 from tests.real.support.waiting import wait_for
 
 SUBJECT = "[lab] PROBLEM: Zürich was lost"
@@ -53,11 +54,40 @@ def serving(command, health):
             server.kill()
 
 
+def alertmanager(folder, route, receiver):
+    (folder / "settings").write_text(
+        json.dumps({"route": {"receiver": "a", **route}, "receivers": [{"name": "a", **receiver}]})
+    )
+    options = f"--config.file={folder}/settings", f"--storage.path={folder}", "--cluster.listen-address="
+    return serving(["prometheus-alertmanager", *options, "--web.listen-address"], "/-/ready")
+
+
+@needs("prometheus-alertmanager")
+def test_alertmanager_notifies_of_an_incident_that_is_over_at_once_and_then_of_its_end(tmp_path):
+    route, record = {"group_wait": "1s", "group_interval": "1s"}, {}
+    with (
+        receiving(Webhook) as person,
+        alertmanager(tmp_path, route, {"webhook_configs": [{"url": person.url}]}) as server,
+    ):
+
+        def send(message, record):
+            message, record = firing.outgoing(record, message, time.time_ns() // 1_000_000)
+            post(message, f"{server}/api/v2/alerts", {"format": "alertmanager"}, 60)
+            return record
+
+        for state in ("problem", "over"):
+            record = send(notice(state), record)
+        wait_for(lambda: person.messages, "the notification", timeout_s=60)
+        assert len(httpx.get(f"{server}/api/v2/alerts").json()) == 1
+        aged = {key: replace(each, since_ms=each.since_ms - firing.LEAST_FIRING_MS) for key, each in record.items()}
+        send(*firing.ends(aged, []), aged)
+        wait_for(lambda: len(person.messages) > 1, "the notification of the end", timeout_s=60)
+    assert [each["status"] for each in person.messages] == ["firing", "resolved"]
+
+
 @needs("prometheus-alertmanager")
 def test_alertmanager_has_one_alert_for_each_incident_until_its_end(tmp_path):
-    (tmp_path / "settings").write_text("{route: {receiver: nobody}, receivers: [{name: nobody}]}")
-    options = f"--config.file={tmp_path}/settings", f"--storage.path={tmp_path}", "--cluster.listen-address="
-    with serving(["prometheus-alertmanager", *options, "--web.listen-address"], "/-/ready") as server:
+    with alertmanager(tmp_path, {}, {}) as server:
         url = f"{server}/api/v2/alerts"
 
         def firing_after(message):

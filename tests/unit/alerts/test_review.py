@@ -69,7 +69,15 @@ class Dc:
         self.run(self.received.append, receiver, **more)
         return [each.state for each in self.received[known:]]
 
-    def refused_review(self, accepted=0, pause_s=0):
+    def minutes(self, count):
+        """Return the result of a review each minute, for a receiver that needs repeats."""
+        states = []
+        for _ in range(count):
+            self.clock.sleep(60)
+            states.append(self.review(repeats=True))
+        return states
+
+    def refused_review(self, accepted=0, pause_s=0, repeats=False):
         """Run a review whose receiver fails after some messages, and return the message that it refused."""
         offered = []
 
@@ -79,7 +87,7 @@ class Dc:
                 raise DeliveryError("HTTP 503", pause_s)
 
         with pytest.raises(DeliveryError):
-            self.run(send)
+            self.run(send, repeats=repeats)
         return offered[-1]
 
 
@@ -227,9 +235,48 @@ def test_a_failure_lasts_without_messages_until_the_stored_webhook_changes(dc):
 def test_an_open_case_is_repeated_only_for_a_receiver_that_needs_it(dc):
     dc.recover(pause_s=1)
     assert [dc.review(repeats=True), dc.review(), dc.review(repeats=True)] == [["problem"], [], ["problem"]]
-    dc.clock.sleep(60)
-    assert [dc.review(repeats=True), dc.review(repeats=True)] == [["over"], []]
+    dc.clock.sleep(600)
+    assert [dc.review(repeats=True), dc.review(), dc.review(repeats=True)] == [["over"], [], ["over"]]
     assert len({(each.incident, each.began_ms) for each in dc.received}) == 1
+
+
+@pytest.mark.parametrize("delay_s", [0, 3_500])
+def test_a_quick_recovery_fires_for_six_minutes_from_its_delivery_and_its_end_is_repeated(dc, delay_s):
+    dc.recover()
+    dc.refused_review(repeats=True)
+    dc.clock.sleep(delay_s)
+    assert dc.review(repeats=True) == ["problem", "update"]
+    assert [each.at_ms for each in dc.received] == [dc.now_ms] * 2
+    assert dc.minutes(12) == [["update"]] * 5 + [["over"]] * 6 + [[]]
+    assert {each.subject.partition("] ")[2] for each in dc.received[1:]} == {"OVER: monitor of web failed on n1"}
+    assert {each.at_ms - dc.received[0].at_ms for each in dc.received if each.state == "over"} == {360_000}
+
+
+def test_an_alert_fires_anew_if_the_receiver_fails_before_it_may_have_notified(dc):
+    dc.recover()
+    dc.review(repeats=True)
+    for _ in range(2):
+        dc.clock.sleep(300)
+        dc.refused_review(repeats=True)
+    assert dc.minutes(6) == [["update"]] * 5 + [["over"]]
+
+
+def test_a_failed_repeat_of_an_end_is_retried_so_that_its_warning_ends(dc):
+    dc.recover()
+    dc.review(repeats=True)
+    dc.clock.sleep(700)
+    dc.refused_review(repeats=True)
+    assert (dc.minutes(2), dc.failures) == ([["over"], []], [])
+
+
+def test_an_end_that_is_refused_for_good_is_not_repeated(dc):
+    def refuse(notice):
+        raise Refused("HTTP 404")
+
+    dc.recover()
+    dc.review(repeats=True)
+    dc.run(refuse, repeats=True)
+    assert dc.minutes(1) == [[]]
 
 
 def test_the_members_are_awaited_before_a_message_is_sent_but_cannot_prevent_it(dc):
