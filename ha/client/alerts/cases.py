@@ -60,7 +60,7 @@ def reminders(history: History, evidence: Evidence) -> list[Notice]:
     """Return a message about each open case, for a receiver that needs repeats."""
     errors = evidence.errors(history.offline)
     return [
-        wording.notice("problem", case, case.title, [errors[key] for key in errors if key in case.mentioned], evidence)
+        wording.notice("problem", case, [errors[key] for key in errors if key in case.mentioned], evidence)
         for case in history.cases
     ]
 
@@ -92,8 +92,9 @@ class _Review:
             if case.incident:
                 self.history.next_incident = wording.digest(f"next in {self._evidence.status.cluster}", case.began_ms)
         case.causes += new
-        case.title = wording.title(each.text for each in case.causes)
-        self._send(state, case, wording.title(each.text for each in new), self._errors_since(case))
+        texts = [each.text for each in case.causes]
+        case.title, case.headline = wording.title(texts), wording.headline_of(texts)
+        self._send(state, case, self._errors_since(case), [each.text for each in new])
 
     def judge_cases(self) -> None:
         if not self._evidence.is_current or any(self._now_ms - each.at_ms < QUIET_MS for each in self._causes):
@@ -120,13 +121,14 @@ class _Review:
         # A long start or stop is no problem until it times out, which is a failure.
         if not lasting or not all(each.interval_ms or each.age_ms > each.timeout_ms for each in status.actions):
             return
-        title, case = wording.title(self._errors[key].text for key in lasting), self._recovering()
+        texts, case = [self._errors[key].text for key in lasting], self._recovering()
         if case is not None and set(lasting) <= set(errors := self._errors_since(case)):
-            self._send("update", case, title, errors)
+            self._send("update", case, errors, texts)
         else:
-            case = Case(title, min(self.history.first_seen_ms[key] for key in lasting), errors=set(lasting))
+            began_ms = min(self.history.first_seen_ms[key] for key in lasting)
+            case = Case(wording.title(texts), began_ms, errors=set(lasting), headline=wording.headline_of(texts))
             self.history.cases.append(case)
-            self._send("problem", case, title, lasting)
+            self._send("problem", case, lasting)
 
     def _judge(self, case: Case) -> None:
         """End a case that waits for no error, or let it wait for those that the cluster has not repaired."""
@@ -137,11 +139,11 @@ class _Review:
         restarting = {base_name(each.resource) for each in self._evidence.status.restarting}
         if not errors and restarting.isdisjoint(subjects):
             self.history.cases.remove(case)
-            self._send("over", case, case.title, list(self._errors))
+            self._send("over", case, list(self._errors))
         elif self._older_than(STALLED_MS, errors) and not self._evidence.is_changing:
             case.errors = set(errors)
             if not case.errors <= case.mentioned:
-                self._send("update", case, wording.title(self._errors[key].text for key in errors), errors)
+                self._send("update", case, errors, [self._errors[key].text for key in errors])
 
     def _recovering(self) -> Case | None:
         return next((case for case in self.history.cases if not case.errors), None)
@@ -164,7 +166,7 @@ class _Review:
     def _older_than(self, age_ms: int, keys: list[str]) -> list[str]:
         return [key for key in keys if self._now_ms - self.history.first_seen_ms[key] >= age_ms]
 
-    def _send(self, state: State, case: Case, headline: str, errors: list[str]) -> None:
+    def _send(self, state: State, case: Case, errors: list[str], news: Sequence[str] = ()) -> None:
         case.mentioned = set(errors)
         problems = [self._errors[key] for key in errors]
-        self.history.unsent.append(wording.notice(state, case, headline, problems, self._evidence))
+        self.history.unsent.append(wording.notice(state, case, problems, self._evidence, news))

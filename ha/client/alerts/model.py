@@ -80,6 +80,8 @@ class Case(Struct):
     """The keys of the errors that its messages have covered."""
     incident: str = ""
     """Its id in the messages. If empty, that is made of `began_ms`, as in release 0.3.0."""
+    headline: str = ""
+    """The short form of `title`, for subjects. Release 0.4.0 stores none."""
 
 
 class History(Struct):

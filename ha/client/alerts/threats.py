@@ -97,7 +97,10 @@ class _Review:
         if due:
             keys, began_ms = {each.id for each in due}, min(seen[each.id].first_seen_ms for each in due)
             incident = wording.digest(f"{self._evidence.status.cluster} {sorted(keys)}", began_ms)
-            case = Case(wording.title(each.text for each in due), began_ms, errors=keys, incident=incident)
+            texts = [each.text for each in due]
+            case = Case(
+                wording.title(texts), began_ms, errors=keys, incident=incident, headline=wording.headline_of(texts)
+            )
             self.threats.cases.append(case)
             self.notices.append(wording.threat_notice("problem", case, due, self._evidence))
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import datetime
 import hashlib
+import re
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Literal
 
@@ -19,11 +20,14 @@ from ha.lib.escaping import printable
 from ha.lib.masking import mask
 
 MAX_IN_TITLE = 3
+MAX_HEADLINE_LENGTH = 100
 MAX_PROBLEMS = 6
 MAX_LINE_LENGTH = 400
 
 Ending = Literal["", "accepted", "unchecked"]
 """Why a warning is over, if it was not repaired."""
+_SENTENCE_END = re.compile(r"(?<![.\s])[.!?](?: |$)")
+_CLAUSE_END = re.compile(r"[:;] |, (?:so|because|but|which) ")
 _THREAT = "the cluster is not ready for the next failure"
 _ENDINGS: dict[Ending, str] = {
     "": "the warning has ended",
@@ -36,15 +40,44 @@ def title(texts: Iterable[str]) -> str:
     return _line(listed(texts, MAX_IN_TITLE))
 
 
-def notice(state: State, case: Case, headline: str, errors: Sequence[Problem], evidence: Evidence) -> Notice:
-    """Return a message about a case, which lists `errors` and then the warnings of the status."""
+def headline_of(texts: Iterable[str]) -> str:
+    """Return one short sentence for a subject: the beginnings of as many texts as fit, and the number of the others."""
+    beginnings = [_beginning(each) for each in dict.fromkeys(texts)]
+    for most in range(MAX_IN_TITLE, 1, -1):
+        if len(headline := listed(beginnings, most)) <= MAX_HEADLINE_LENGTH:
+            return headline
+    return listed(beginnings, 1)
+
+
+def _beginning(text: str) -> str:
+    """Return the first sentence of a text. A long one is cut after a clause, or else after a word."""
+    sentence = _SENTENCE_END.split(_line(text), maxsplit=1)[0]
+    if len(sentence) <= MAX_HEADLINE_LENGTH:
+        return sentence
+    start = sentence[:MAX_HEADLINE_LENGTH]
+    if clause_ends := [each.start() for each in _CLAUSE_END.finditer(start, MAX_HEADLINE_LENGTH // 5)]:
+        return start[: clause_ends[-1]]
+    return f"{(start.rpartition(' ')[0] or start).rstrip(',')} ..."
+
+
+def _headline(case: Case) -> str:
+    return case.headline or headline_of([case.title])
+
+
+def notice(state: State, case: Case, errors: Sequence[Problem], evidence: Evidence, news: Sequence[str] = ()) -> Notice:
+    """Return a message about a case, which lists `errors` and then the warnings of the status.
+
+    The subject has the `news` of an update, or else the case's headline.
+    """
+    headline = headline_of(news) if news else _headline(case)
     status, incidents = evidence.status, evidence.incidents_of(case)
     effect = _line("; ".join(_effects(incidents, evidence)))
     duration_ms, duration = _duration(case, incidents, evidence.now_ms) if state == "over" else (None, "")
     if state == "over" and evidence.lost_nodes:
         headline += f" (still offline: {listed(sorted(evidence.lost_nodes))})"
     problems = [*errors, *(each for each in status.problems if each.severity == "warning")]
-    message = _notice(state, case, headline, effect, duration, problems, evidence)
+    omitted = title(news) if title(news) not in (headline, case.title) else ""
+    message = _notice(state, case, headline, effect, duration, problems, evidence, omitted)
     return replace(message, duration_ms=duration_ms)
 
 
@@ -52,7 +85,7 @@ def threat_notice(
     state: State, case: Case, warnings: Sequence[Problem], evidence: Evidence, ending: Ending = ""
 ) -> Notice:
     """Return a message about a case of readiness, which lists these warnings."""
-    headline = f"{case.title} ({ending})" if ending else case.title
+    headline = f"{_headline(case)} ({ending})" if ending else _headline(case)
     if state != "over":
         return replace(_notice(state, case, headline, _THREAT, "", warnings, evidence), severity="warning")
     age_ms = max(0, evidence.now_ms - case.began_ms)
@@ -61,15 +94,17 @@ def threat_notice(
 
 
 def _notice(
-    state: State, case: Case, headline: str, effect: str, duration: str, problems: Sequence[Problem], evidence: Evidence
-) -> Notice:
+    state: State, case: Case, headline: str, effect: str, duration: str, problems: Sequence[Problem],
+    evidence: Evidence, news: str = "",
+) -> Notice:  # fmt: skip
     cluster = evidence.status.cluster
     began = datetime.datetime.fromtimestamp(case.began_ms // 1000, datetime.UTC)
     # Of two with one id, that of the status is kept, because it has the reason and the remedy.
     shown = {each.id: each for each in (*map(_failure, case.causes[:MAX_PROBLEMS]), *problems[:MAX_PROBLEMS])}.values()
     lines = [
         f"[{cluster}] {state.upper()}: {headline}", "",
-        f"Cause: {case.title}", f"Effect: {effect}", f"Began: {began:%Y-%m-%d %H:%M:%S} UTC",
+        f"Cause: {case.title}", *([f"New: {news}"] if news else []),
+        f"Effect: {effect}", f"Began: {began:%Y-%m-%d %H:%M:%S} UTC",
         *([f"Duration: {duration}"] if duration else []),
         *_problem_lines(problems),
         "", f"Sent by {evidence.node}. For more, run there: ha status; ha timeline --last",

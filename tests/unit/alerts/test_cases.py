@@ -115,6 +115,15 @@ def test_failed_fencing_and_the_loss_of_quorum_are_reported_once_each(story):
     assert story.after(60) == ["OVER: n2 was lost, fencing of n2 failed, n3 was lost"]
 
 
+def test_the_body_of_an_update_has_the_failures_for_which_its_subject_has_no_room(story):
+    names = [letter * 60 for letter in "xy"]
+    story.lose("n2", "n3", "n4")
+    story.after(2, UNCLEAN, planned=1)
+    story.lose(*names)
+    assert story.after(2, UNCLEAN, planned=1) == [f"UPDATE: {names[0]} was lost and 1 more"]
+    assert f"New: {names[0]} was lost, {names[1]} was lost\n" in story.sent[-1].text
+
+
 def test_a_problem_that_stays_hides_no_other(story):
     story.lose("n2")
     assert story.after(2, UNCLEAN, planned=1) == ["PROBLEM: n2 was lost"]

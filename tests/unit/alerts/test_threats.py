@@ -64,6 +64,30 @@ def test_a_warning_is_reported_after_ten_minutes_under_any_dc_and_gets_its_end(s
     assert story.record == Threats()
 
 
+@pytest.mark.parametrize(("text", "shown"), [
+    ("web cannot start on n2.example.org. It needs /srv/a. Copy it.", "web cannot start on n2.example.org"),
+    (f"web cannot start on n2, its standby: {'it lacks a file, ' * 9}", "web cannot start on n2, its standby"),
+    (f"web needs {'a, ' * 99}", f"web needs {'a, ' * 29}a ..."), ("x" * 300, f"{'x' * 100} ..."),
+    ("n2 is late: 1.5 s.", "n2 is late: 1.5 s"),
+])  # fmt: skip
+def test_a_subject_is_one_short_sentence_and_the_body_has_the_rest(story, text, shown):
+    assert story.minutes(11, replace(LINK, text=text)) + story.minutes(2) == [f"PROBLEM: {shown}", f"OVER: {shown}"]
+    assert all(each.cause == text and f"Cause: {text}\n" in each.text for each in story.sent)
+
+
+def test_a_subject_counts_the_warnings_that_do_not_fit(story):
+    warnings = [replace(threat("link-down", name), text=f"{name * 40}. More.") for name in "abc"]
+    assert story.minutes(11, *warnings) == [f"PROBLEM: {'a' * 40}, {'b' * 40} and 1 more"]
+
+
+def test_a_case_that_release_0_4_has_stored_ends_with_a_short_subject(story):
+    story.minutes(11, replace(LINK, text="eth1 is down. That matters."))
+    stored = msgspec.to_builtins(story.record)
+    del stored["cases"][0]["headline"]
+    story.record = msgspec.convert(stored, Threats)
+    assert story.minutes(2) == ["OVER: eth1 is down"]
+
+
 def test_a_suspended_failover_is_reported_after_a_day(story):
     suspended = threat("failover-suspended", "web")
     assert story.minutes(24 * 60, suspended) == []
