@@ -117,9 +117,9 @@ class Comparison:
         if facts.fstab_line:
             point = self._site.subject.own_mount
             text = f"{node} also mounts {name} ({point}) by itself, and two mounts of one disk can destroy its data"
-            remedy = f"remove line {facts.fstab_line} of /etc/fstab on {node}, or give it only the option noauto"
+            remedy = f"remove line {facts.fstab_line} of /etc/fstab on {node}, and run there: systemctl daemon-reload"
             yield warning("mounted-at-boot", [name, node], text, self._then(remedy))
-        if facts.command_to_disable:
+        if facts.command_to_disable and self._site.matters_at_boot:
             text = f"{node} also starts {name} at boot, so it may run twice"
             remedy = self._then(f"run on {node}: {facts.command_to_disable}")
             yield warning("enabled-at-boot", [name, "type", node], text, remedy)

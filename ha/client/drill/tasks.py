@@ -29,7 +29,7 @@ from ha.pe.core.constraints.section import read_constraints
 from ha.pe.model.cluster import Cluster, Node, Resource
 from ha.pe.model.resource import with_descendants
 from ha.pe.model.roles import Role
-from ha.pe.possible_nodes import possible_nodes
+from ha.pe.possible_nodes import matters_at_boot, possible_nodes
 
 VALIDATE = "validate-all"
 MAX_VALIDATION_MS = 60_000
@@ -41,6 +41,8 @@ class Site(Struct, frozen=True):
     subject: Subject
     supplies: Supplies
     is_running: bool
+    matters_at_boot: bool = True
+    """False if the cluster would run the service there anyway."""
 
 
 class Task(Struct, frozen=True):
@@ -118,7 +120,10 @@ def _task(instances: list[Resource], before: list[list[Resource]], nodes: list[N
     asked = [node for node in nodes if node.name not in omitted]
     asked.sort(key=lambda node: (node not in roles, roles.get(node) is not Role.PROMOTED))
     preflight, mistake = _preflight(part)
-    sites = {node.name: _site(part, before, preflight, node, is_running=node in roles) for node in asked}
+    sites, names = {}, [node.name for node in nodes]
+    for node in asked:
+        site = _site(part, before, preflight, node, is_running=node in roles)
+        sites[node.name] = replace(site, matters_at_boot=matters_at_boot(part, node.name, names))
     return Task(
         name, definition_of(part), _with_reference(sites), omitted, not exemption, validates_a_device(part), mistake,
         validates_an_interface(part),
