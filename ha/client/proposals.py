@@ -19,6 +19,7 @@ from lxml.etree import _Element as Element
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ha.cib.language.node_names import node_key
 from ha.cib.language.parse import parse
 from ha.cib.model.sections import configuration_of
 from ha.client import changes
@@ -30,8 +31,9 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.plan.deviations import placements as placements_of
 from ha.client.plan.due_work import with_due_steps
-from ha.client.plan.model import Plan
+from ha.client.plan.model import Plan, configured_name
 from ha.client.plan.outcome import Progress
+from ha.client.problems import distinct
 from ha.client.source.cib import CibSource, open_cib
 from ha.client.source.pairs import Pairs
 from ha.config.name_lists import listed
@@ -173,7 +175,27 @@ class Proposer:
         if plan.forecast is not None:  # transient values are written one by one, and the cluster acts in between
             is_firm = plan.forecast.is_firm and not transient
             plan = replace(plan, forecast=replace(plan.forecast, is_firm=is_firm, is_binding=False))
-        return Proposal(plan, warnings, goals, tuple(transient))
+        return Proposal(plan, (*warnings, *self._failing_starts(plan, after)), goals, tuple(transient))
+
+    def _failing_starts(self, plan: Plan, configuration: Element) -> list[str]:
+        """Return the status's warnings that a start in the plan would fail, except the accepted ones."""
+        steps = (each for each in plan.steps if each.operation in ("start", "migrate_from") and not each.is_due)
+        starts = {(configured_name(each.resource), node_key(each.node)) for each in steps}
+        if not starts or not changes.is_live():
+            return []
+        from ha.client.status.failing_starts import failing_starts, read_evidence  # most verbs start nothing
+
+        try:
+            evidence = read_evidence(self.root)
+        except ClientError as error:
+            return [f"the result of the resource drill cannot be read: {error}"]
+        if not evidence.has_findings:
+            return []
+        changed = copy.deepcopy(self.before)
+        changed[:] = [copy.deepcopy(configuration), *changed.iterfind("status")]
+        failing = failing_starts(Editor(Draft(self.before)).cluster, evidence, Editor(Draft(changed)).cluster)
+        hit = (each.warning for each in failing if (each.resource, each.node) in starts and not each.is_accepted)
+        return [f"a start in this plan would fail: {each.text}" for each in distinct(hit)][:MAX_NAMED]
 
     def _check(self, configuration: Element) -> tuple[str, ...]:
         # Imported here, because verbs such as standby, stop and move validate nothing.

@@ -70,7 +70,7 @@ def observe(world: World, node: Node, members: list[str]) -> Observations:
 
 
 def with_forecast(world: World, node: Node, cluster: Cluster, observed: Observations) -> Observations:
-    """Add the forecast that `ha.client.forecast.background` would have stored for this cluster."""
+    """Add the forecast that `ha.client.rehearsal.background` would have stored for this cluster."""
     nodes, options = tuple(world.nodes), world.options
     ha_cf = stack.settings(Setup(node=node.name, nodes=nodes, boot_id="", options=options))
     corosync = VoteQuorum(stack.corosync_settings(nodes, options).two_node) if _is_on_corosync(world) else None

@@ -36,7 +36,7 @@ PRODUCERS = (
         "configuration check", "ha.client.check.background", time_limit_s=CHECK_TIME_LIMIT_S, watches_files=True,
         first_delay_ms=10_000, busy_timeout_ms=60_000,
     ),
-    Producer("rehearsal", "ha.client.forecast.background", is_for_dc=True),
+    Producer("rehearsal", "ha.client.rehearsal.background", is_for_dc=True),
     Producer("drill", "ha.client.drill.background", is_for_dc=True),
 )  # fmt: skip
 

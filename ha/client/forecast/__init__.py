@@ -4,7 +4,6 @@
 record        what the status shows of it
 stored        the whole forecast, as a shared record
 digest        whether a stored forecast fits the cluster
-background    keeps the stored forecast current, on the DC
 making        makes a forecast
 diagnosis     why a service would stay down
 variants      the cluster without one kind of obstacle
@@ -25,5 +24,6 @@ convergence   runs the scheduler until the cluster is idle
 timed_player  plays one transition, and adds up its times
 outcomes      compares the cluster before and after
 
+`ha.client.rehearsal.background` keeps the stored forecast current.
 The rules for fencing are stonithd's, which `ha.client.fence_state.prediction` asks.
 """

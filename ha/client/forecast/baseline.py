@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from lxml import etree
 from lxml.etree import _Element as Element
@@ -15,8 +15,9 @@ from ha.client.fence_state.prediction import Fencer
 from ha.client.forecast.convergence import ASSUMED_PROMOTION_SCORE, MAX_TRANSITIONS, Converged, Simulator
 from ha.client.forecast.model import Placement
 from ha.client.forecast.outcomes import instances_by_id, reasons_of
+from ha.client.forecast.record import FailingStart
 from ha.client.forecast.settings import Settings
-from ha.client.problems import Problem, warning
+from ha.client.problems import Problem, distinct, warning
 from ha.crm.model.configuration import read_configuration
 from ha.pe.core.instances.promotion import promotion_attribute
 from ha.pe.core.status.failcounts import base_name
@@ -47,6 +48,8 @@ class Baseline(Struct, frozen=True):
     """For each guest node and each node of a bundle, the node on which its machine or container runs."""
     recheck_at_s: int | None = None
     """The Unix time from which the scheduler may decide otherwise."""
+    failed_starts: tuple[FailingStart, ...] = ()
+    """The failing starts that the cluster would try even without a failure."""
 
     @property
     def promoted(self) -> frozenset[str]:
@@ -107,14 +110,15 @@ def settle(xml: bytes, settings: Settings, now_s: int, *, with_warnings: bool = 
     if fencer.watchdog_wait_ms:
         cib.set_option(ClusterOptions.have_watchdog.name, "true")
     was_running = cib.status.find("node_state/lrm") is not None
-    end = Simulator(fencer, durations, now_s).converge(cib)
+    end = Simulator(fencer, durations, now_s, settings.certain_failures).converge(cib)
     for replica, node in replicas_needing_primary(end.cluster):
         # A preference for the node could outweigh the score, but the agent would refuse the promotion.
         cib.set_transient(cib.node_state(node.name), promotion_attribute(replica.xml_id), "-INFINITY")
     placements = end.census.placements
     enabled = [name for name, parts in instances_by_id(end.cluster).items() if not disabled(parts[0])]
     stopped = [name for name in enabled if not placements[name].nodes]
-    warnings = list(_stopped_warnings(cib, stopped, now_s)) if with_warnings else []
+    warnings = distinct(each.warning for each in end.failed_starts)
+    warnings += _stopped_warnings(cib, stopped, now_s, end.failed_starts) if with_warnings else ()
     if not end.is_idle:
         text = f"even without a failure, the cluster is still busy after {MAX_TRANSITIONS} transitions"
         warnings.append(warning("never-idle", (), text))
@@ -127,7 +131,7 @@ def settle(xml: bytes, settings: Settings, now_s: int, *, with_warnings: bool = 
         bool(enabled) and not any(each.nodes for each in placements.values()),
         tuple(node.name for node in online if node.is_remote),
         {name: host.name for name, launcher in launchers.items() if launcher for host in launcher.active},
-        end.cluster.recheck_by,
+        end.cluster.recheck_by, tuple(end.failed_starts),
     )  # fmt: skip
 
 
@@ -156,7 +160,9 @@ def _assumptions(end: Converged, was_running: bool) -> Iterator[str]:
         yield "every cluster node can connect to every remote node, and a lost remote node does not come back"
 
 
-def _stopped_warnings(cib: EditedCib, stopped: list[str], now_s: int) -> Iterator[Problem]:
+def _stopped_warnings(
+    cib: EditedCib, stopped: list[str], now_s: int, failed: Sequence[FailingStart]
+) -> Iterator[Problem]:
     """Yield one warning for each set of reasons for which enabled resources do not run."""
     if not stopped:
         return
@@ -164,7 +170,7 @@ def _stopped_warnings(cib: EditedCib, stopped: list[str], now_s: int) -> Iterato
     instances = instances_by_id(judged.cluster)
     by_reasons: dict[str, list[str]] = {}
     for name in stopped:
-        reasons = "; ".join(reason.text for reason in reasons_of(judged, instances[name]))
+        reasons = "; ".join(reason.text for reason in reasons_of(judged, instances[name], (), failed))
         by_reasons.setdefault(reasons, []).append(name)
     for reasons, names in by_reasons.items():
         text = f"not running even without a failure: {', '.join(names)}" + (f" ({reasons})" if reasons else "")

@@ -10,12 +10,14 @@ from typing import NamedTuple
 from lxml import etree
 from msgspec.structs import replace
 
+from ha.cib.language.history import NOT_INSTALLED
 from ha.cib.language.ids import derive_id
+from ha.cib.language.node_names import node_key
 from ha.client.fence_state.prediction import Fence, Fencer
 from ha.client.forecast.model import Outcome, Placement
 from ha.client.forecast.outcomes import Census, census, compare
-from ha.client.forecast.record import DOWN
-from ha.client.forecast.timed_player import Durations, Elapsed, Performed, TimedPlayer, latest
+from ha.client.forecast.record import DOWN, FailingStart
+from ha.client.forecast.timed_player import FAILED_START, Durations, Elapsed, Performed, TimedPlayer, latest
 from ha.client.problems import Problem, warning
 from ha.config.name_lists import listed
 from ha.pe.core.engine import decide_on
@@ -29,6 +31,7 @@ from ha.pe.view import is_there, primitives
 MAX_TRANSITIONS = 12
 ASSUMED_PROMOTION_SCORE = 5
 MAX_NAMED_CLONES = 3
+GENERIC_ERROR = 1
 
 
 class Converged(NamedTuple):
@@ -47,6 +50,8 @@ class Converged(NamedTuple):
     """For each primitive that nothing was promoted of: the nodes whose absent promotion scores were then assumed."""
     without_scores: Census | None = None
     """The state before that assumption, if it was made."""
+    failed_starts: Sequence[FailingStart] = ()
+    """The failing starts that the cluster has tried."""
 
 
 def outcomes_of(before: Sequence[Placement], end: Converged, lost: Collection[str], detection_ms: int) -> list[Outcome]:
@@ -80,12 +85,18 @@ def _unknown_promotion(name: str, nodes: Collection[str]) -> Problem:
 
 
 class Simulator:
-    """Plays transitions until the cluster is idle. It adds up both the timeouts and the measured `durations`."""
+    """Plays transitions until the cluster is idle. It adds up both the timeouts and the measured `durations`.
 
-    def __init__(self, fencer: Fencer, durations: Durations, now_s: int) -> None:
+    The `failing` starts fail, and the scheduler decides what follows. The stop after such a failure succeeds.
+    """
+
+    def __init__(self, fencer: Fencer, durations: Durations, now_s: int, failing: Sequence[FailingStart] = ()) -> None:
         self.fencer = fencer
         self.durations = durations
         self.now_s = now_s
+        self._failing = failing
+        self._exit_codes = {(each.resource, each.node): GENERIC_ERROR for each in failing}
+        self._exit_codes |= {(x.resource, x.node): NOT_INSTALLED for x in failing if x.warning.code == "agent"}
 
     def converge(
         self, cib: EditedCib, lost: Collection[str] = (), wait_ms: int = 0,
@@ -103,10 +114,15 @@ class Simulator:
         start = Elapsed(wait_ms, wait_ms)
         unscored: dict[str, list[str]] = {}
         without_scores = None
-        for _ in range(MAX_TRANSITIONS):
+        failed: set[tuple[str, str]] = set()
+        transitions = 0
+        while transitions < MAX_TRANSITIONS:
             cluster = read(cib.root, self.now_s)
             found = census(cluster)
             done = self._play(cib, cluster, decide(cluster), start, lost, fences)
+            newly_failed = {(x.resource, node_key(x.node)) for x in done if x.operation == FAILED_START} - failed
+            failed |= newly_failed
+            transitions += not newly_failed  # a resource may have to try every node
             is_idle = all(each.operation == "notify" for each in done)  # a blocked action is announced every time
             if is_idle:
                 leaderless = {name for name, each in found.placements.items() if name in promoted and not each.promoted}
@@ -118,7 +134,8 @@ class Simulator:
             performed += done
             scored |= _assume_scores(cib, cluster, done)
             start = latest(each.end for each in done)
-        return Converged(cluster, found, performed, fences, scored, is_idle, unscored, without_scores)
+        tried = [each for each in self._failing if (each.resource, each.node) in failed]
+        return Converged(cluster, found, performed, fences, scored, is_idle, unscored, without_scores, tried)
 
     def _play(
         self, cib: EditedCib, cluster: Cluster, graph: bytes, start: Elapsed, lost: Collection[str],
@@ -139,8 +156,9 @@ class Simulator:
 
         futile_starts = {name: len(set(members) - set(lost)) for name in lost}
         player = TimedPlayer(
-            cib, graph, lambda id: cluster.find(id) is not None, start, self.durations, fencing_ms, futile_starts
-        )
+            cib, graph, lambda id: cluster.find(id) is not None, start, self.durations, fencing_ms, futile_starts,
+            self._exit_codes,
+        )  # fmt: skip
         player.play()
         for connection in (each.resource for each in player.performed if each.operation == "connect"):
             ban(cib, connection, members)

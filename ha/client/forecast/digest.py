@@ -10,12 +10,13 @@ function takes a cluster that has been read, and not scheduled yet.
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from lxml import etree
 
 from ha.cib.language.acceptances import is_acceptance
 from ha.client.fence_state.arming import disarmed_for_s
+from ha.client.forecast.record import FailingStart
 from ha.client.source import restore_maintenance
 from ha.pe.degradations import promotion_obstacles
 from ha.pe.model.cluster import Cluster
@@ -64,6 +65,12 @@ def digest_of(cluster: Cluster, fencing: FencingStatus | None) -> str:
     settings = [each.items() for each in options if not is_acceptance(each.get("name", ""))]
     digest.update(repr((settings, facts)).encode())
     return digest.hexdigest()[:32]
+
+
+def digest_of_starts(failing: Sequence[FailingStart]) -> str:
+    """Return the digest of the starts that would fail, or "" without any. A warning's text may change in each drill."""
+    facts = [(each.resource, each.node, each.warning.id, each.is_accepted) for each in failing]
+    return hashlib.sha256(repr(facts).encode()).hexdigest()[:16] if facts else ""
 
 
 def _nodes(cluster: Cluster, named: set[str]) -> Iterator[object]:

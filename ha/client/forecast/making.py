@@ -9,10 +9,12 @@ from msgspec.structs import replace
 
 from ha.client.forecast.baseline import Baseline, rehearsable, settle
 from ha.client.forecast.diagnosis import Diagnoser, Diagnosis
-from ha.client.forecast.model import Outcome, Placement
+from ha.client.forecast.digest import digest_of_starts
+from ha.client.forecast.model import Case, Outcome, Placement
 from ha.client.forecast.quorum import Survivors
 from ha.client.forecast.record import DOWN, MAX_EFFECTS, Effect, NodeLoss
 from ha.client.forecast.settings import Settings
+from ha.client.forecast.stage import LossStage
 from ha.client.forecast.stored import Forecast
 from ha.client.forecast.wording import service_of, warnings_of
 from ha.client.problems import Problem, Unchecked, not_checked
@@ -32,22 +34,30 @@ def make_forecast(
     """Play the loss of each online node. Raises CibError, and what `between_losses` raises to cancel the work.
 
     `cluster` is only read, and may have been scheduled.
+
+    A failing start has a warning of its own, which no other may repeat. So the warnings assume that every start
+    succeeds, and only the losses are played with the failing ones.
     """
-    baseline = settle(rehearsable(cluster.document.root).text(), settings, cluster.now, with_warnings=False)
-    diagnoser, diagnoses = Diagnoser(cluster, baseline), []
+    cib = rehearsable(cluster.document.root).text()
+    baseline = settle(cib, replace(settings, failing_starts=()), cluster.now, with_warnings=False)
+    diagnoser, diagnoses, losses = Diagnoser(cluster, baseline), [], []
+    stage = LossStage(replace(baseline, settings=settings)) if settings.failing_starts else None
+    before = {each.resource: each for each in baseline.resources}
     for node in baseline.machines:
         between_losses()
-        diagnoses.append(diagnoser.diagnose(node))
-    before = {each.resource: each for each in baseline.resources}
+        diagnoses.append(diagnosis := diagnoser.diagnose(node))
+        case = diagnosis.case if stage is None else stage.lose((node,))
+        losses.append(_loss(diagnosis, case, before, has_fencing=cluster.fencing_enabled))
     unchecked = _unchecked(diagnoses, before)
     return Forecast(
         digest=digest,
         expires_at_s=_expiry(cluster, baseline),
-        losses=tuple(_loss(each, before, has_fencing=cluster.fencing_enabled) for each in diagnoses),
+        losses=tuple(losses),
         warnings=tuple(map(_masked, warnings_of(diagnoses, before, diagnoser.suspensions, diagnoser.offline))),
         unchecked=tuple(each.text for each in unchecked),
         unchecked_items=unchecked,
         ties={} if cluster.no_quorum_policy == "ignore" else _ties(baseline),
+        starts_digest=digest_of_starts(settings.failing_starts),
     )
 
 
@@ -63,13 +73,13 @@ def _ties(baseline: Baseline) -> dict[str, tuple[str, ...]]:
     return {lost: names for lost, names in others.items() if Survivors(baseline.settings, names, [lost]).is_half}
 
 
-def _loss(diagnosis: Diagnosis, before: Mapping[str, Placement], *, has_fencing: bool) -> NodeLoss:
-    case = diagnosis.case
+def _loss(diagnosis: Diagnosis, case: Case, before: Mapping[str, Placement], *, has_fencing: bool) -> NodeLoss:
     effects = [_effect(each, before[each.resource], diagnosis) for each in case.outcomes]
     effects.sort(key=lambda each: (not each.is_problem, each.result not in (*DOWN, "unknown")))
-    is_unknown = diagnosis.is_survived and any(each.result == "unknown" for each in effects)
+    is_survived = diagnosis.is_survived and not any(each.is_problem for each in effects)
+    is_unknown = is_survived and any(each.result == "unknown" for each in effects)
     loss = NodeLoss(
-        diagnosis.node, None if is_unknown else diagnosis.is_survived, tuple(effects),
+        diagnosis.node, None if is_unknown else is_survived, tuple(effects),
         notes=tuple(map(mask, case.notes)), recovery_ms=case.recovery.bound_ms if case.recovery else None,
         needs_fencing=diagnosis.is_reported and not has_fencing,
     )  # fmt: skip

@@ -8,8 +8,9 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from ha.cib.language.node_names import node_key
 from ha.client.forecast.model import Outcome, Placement, Recovery
-from ha.client.forecast.record import DOWN, Result
+from ha.client.forecast.record import DOWN, FailingStart, Result
 from ha.client.forecast.timed_player import Elapsed, Performed, latest
 from ha.client.problems import Problem, error, numbered
 from ha.pe.core.kinds.bundle import Bundle
@@ -20,6 +21,7 @@ from ha.pe.model.roles import Role
 from ha.pe.view import is_there, primitives
 
 _RECOVERING = ("start", "promote", "migrate_from")
+_OF_A_FAILURE = ("operation-failed", "agent", "failed-too-often")
 
 
 class Census(NamedTuple):
@@ -129,14 +131,22 @@ def _recovery(end: Elapsed, detection_ms: int) -> Recovery:
     )
 
 
-def reasons_of(judged: Judgement, parts: Sequence[Resource], lost: Collection[str] = ()) -> tuple[Problem, ...]:
-    """Return why instances of one primitive do not run. The loss of the nodes in `lost` is not listed as a reason."""
-    found = []
+def reasons_of(
+    judged: Judgement, parts: Sequence[Resource], lost: Collection[str] = (), failed: Collection[FailingStart] = ()
+) -> tuple[Problem, ...]:
+    """Return why instances of one primitive do not run. The loss of the nodes in `lost` is not listed as a reason.
+
+    The reason for one of the `failed` starts, which were only rehearsed, is its warning.
+    """
+    found = [each.warning for each in failed if each.resource == parts[0].xml_id]
     stopped = [part for part in parts if not part.active]
     for part in (*(part for part in parts if part.active), *stopped[:1]):
         for cause in root_causes(judged, part):
             is_the_loss = bool(cause.nodes) and set(cause.nodes) <= set(lost)
-            if not is_the_loss and set(lost).isdisjoint(cause.through):
+            places = [(cause.subjects[0], node_key(node)) for node in cause.nodes if cause.code in _OF_A_FAILURE]
+            if warnings := [each.warning for each in failed if (each.resource, each.node) in places]:
+                found += warnings
+            elif not is_the_loss and set(lost).isdisjoint(cause.through):
                 dependency = (part.xml_id, cause.through[-1]) if cause.through else ()
                 subjects = (*dependency, *cause.subjects, *sorted(cause.nodes))
                 found.append(error(cause.code, subjects, sentence(part.xml_id, cause), cause.remedy))

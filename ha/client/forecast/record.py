@@ -21,7 +21,8 @@ started    it did not run before
 stopped    it runs nowhere
 demoted    a promotable clone runs, but no instance is promoted
 blocked    recovery waits for an operator, for example because a node cannot be fenced
-unknown    it needs the promotion of an instance whose agent has set no promotion score
+unknown    it needs the promotion of an instance whose agent has set no promotion score, or a start that would fail
+           according to an accepted warning
 """
 
 DOWN: tuple[Result, ...] = ("stopped", "demoted", "blocked")
@@ -32,6 +33,18 @@ NO_FAILOVER, SUSPENDED, NEEDS_NODE = CODES = "no-failover", "failover-suspended"
 
 MAX_EFFECTS = 50
 """The most resources that are listed for the loss of one node."""
+
+
+class FailingStart(Struct, frozen=True):
+    """A start that would fail, according to a warning of the status. See `ha.client.status.failing_starts`."""
+
+    resource: str
+    """The id of a primitive."""
+    node: str
+    """As `node_key` returns it."""
+    warning: Problem
+    is_accepted: bool = False
+    """The operator has accepted the warning, which may mean that it is wrong."""
 
 
 class Effect(Struct, frozen=True):

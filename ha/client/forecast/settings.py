@@ -11,6 +11,7 @@ from ha.ccm.msg import GetMembership, MembershipEvent, View
 from ha.cib.language.node_names import node_key
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.forecast.record import FailingStart
 from ha.client.source.arbiter import Arbiter
 from ha.client.source.optional import try_ask
 from ha.config.timing_conditions import Timing
@@ -33,7 +34,7 @@ class VoteQuorum(Struct, frozen=True):
 
 
 class Settings(Struct, frozen=True):
-    """What ha.cf or corosync.conf, apphbd.cf, stonithd and the fence agents add to the CIB."""
+    """What ha.cf or corosync.conf, apphbd.cf, stonithd, the fence agents and the drill add to the CIB."""
 
     votes: dict[str, int]
     """By `node_key`."""
@@ -47,6 +48,13 @@ class Settings(Struct, frozen=True):
     """The metadata of the fence agents that are installed here."""
     tie_votes: Arbiter = Arbiter()
     """What the members know against the vote of the tie-breaker or quorum device."""
+    failing_starts: tuple[FailingStart, ...] = ()
+    """All other starts are assumed to succeed."""
+
+    @property
+    def certain_failures(self) -> tuple[FailingStart, ...]:
+        """The failing starts whose warnings are not accepted."""
+        return tuple(each for each in self.failing_starts if not each.is_accepted)
 
     @property
     def arbiter(self) -> str:

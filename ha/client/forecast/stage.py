@@ -12,14 +12,21 @@ from msgspec.structs import replace
 from ha.cib.language.values import integer
 from ha.client.fence_state.prediction import Fence
 from ha.client.forecast.baseline import Baseline, configuration_of, fencer_of
-from ha.client.forecast.convergence import MAX_TRANSITIONS, Converged, Simulator, outcomes_of, unreachable_after
+from ha.client.forecast.convergence import (
+    GENERIC_ERROR,
+    MAX_TRANSITIONS,
+    Converged,
+    Simulator,
+    outcomes_of,
+    unreachable_after,
+)
 from ha.client.forecast.losses import Loss, Membership
 from ha.client.forecast.model import Case, Outcome
 from ha.client.forecast.outcomes import Census, compare, instances_by_id, reasons_of, without_nodes
-from ha.client.forecast.record import DOWN
+from ha.client.forecast.record import DOWN, FailingStart
 from ha.client.forecast.sbd_resets import reset_by_absence
 from ha.client.forecast.settings import Settings
-from ha.client.problems import Problem, error
+from ha.client.problems import Problem, distinct, error
 from ha.crm.model.configuration import read_configuration
 from ha.pe.core.engine import schedule
 from ha.pe.explain.recorded_run import Judgement, judge
@@ -28,7 +35,8 @@ from ha.pe.simulate.edited_cib import EditedCib, Result
 from ha.pe.simulate.failures import count_failure
 from ha.stonith.model.sbd_lease import describe_reset
 
-_GENERIC_ERROR, _PROMOTED, _FAILED_PROMOTED = 1, 8, 9
+MAX_NOTED_STARTS = 3
+_PROMOTED, _FAILED_PROMOTED = 8, 9
 
 
 class LossStage:
@@ -42,7 +50,7 @@ class LossStage:
         self._configuration = read_configuration(configuration_of(self._idle), baseline.now_s)
         self._fencer = fencer_of(self._idle, baseline.settings, baseline.now_s)
         self._membership = Membership(baseline.settings, self._configuration, self._idle.status, self._fencer)
-        self._simulator = Simulator(self._fencer, baseline.durations, baseline.now_s)
+        self._simulator = self._simulator_with(baseline.settings.certain_failures)
 
     def lose(self, nodes: tuple[str, ...]) -> Case:
         """Return the consequences of the loss of these nodes, and of those that sbd then resets. Raises CibError."""
@@ -57,7 +65,25 @@ class LossStage:
         outcomes = tuple(replace(each, reasons=reasons) if each.reasons else each for each in case.outcomes)
         return replace(case, nodes=nodes, outcomes=outcomes, notes=(text, *case.notes), is_problem=True)
 
+    def _simulator_with(self, failing: Sequence[FailingStart]) -> Simulator:
+        return Simulator(self._fencer, self._baseline.durations, self._baseline.now_s, failing)
+
     def _lose(self, case: Case) -> Case:
+        """Play a loss. What would stay down only if an accepted warning is right is unknown."""
+        hoped, failing = self._play_loss(case, self._simulator), self._baseline.settings.failing_starts
+        if not any(each.is_accepted for each in failing):
+            return hoped
+        feared = self._play_loss(case, self._simulator_with(failing))
+        down = {each.resource: each.reasons for each in feared.outcomes if each.is_problem}
+        outcomes = [
+            replace(each, result="unknown", reasons=down[each.resource], recovery=None)
+            if each.resource in down and not each.is_problem
+            else each
+            for each in hoped.outcomes
+        ]
+        return with_outcomes(hoped, outcomes)
+
+    def _play_loss(self, case: Case, simulator: Simulator) -> Case:
         survivors = [node for node in self._baseline.nodes if node not in case.nodes]
         if not survivors:
             nowhere = {each.resource: replace(each, nodes=(), promoted=()) for each in self._baseline.resources}
@@ -69,7 +95,7 @@ class LossStage:
         loss = self._membership.lose(cib, members, survivors) if members else Loss(0, self._decided.quorate)
         for name in (node for node in case.nodes if node not in members):
             self._lose_remote_node(cib, name, members, loss)
-        end = self._simulator.converge(cib, case.nodes, loss.wait_ms, promoted=self._promoted)
+        end = simulator.converge(cib, case.nodes, loss.wait_ms, promoted=self._promoted)
         if loss.unnoticed:
             end = end._replace(census=without_nodes(end.census, loss.unnoticed))
         case = replace(case, has_quorum=loss.has_quorum, notes=tuple(loss.notes))
@@ -118,9 +144,10 @@ class LossStage:
         before = [self._baseline.resources[position] for position in played]
         outcomes = outcomes_of(before, end, lost, detection_ms)
         outcomes = [each for each in outcomes if case.kind == "fail" or each.resource not in case.nodes]  # connections
-        outcomes = self._explained(outcomes, cib, lost, (*refusals.values(), *obstacles))
+        outcomes = self._explained(outcomes, cib, lost, (*refusals.values(), *obstacles), end.failed_starts)
         notes = [*case.notes, *(f"{name} is fenced by {', '.join(fence.devices)}" for name, fence in fenced.items())]
         notes += [refusal.text for refusal in refusals.values()]
+        notes += _notes_on(end.failed_starts, outcomes)
         if not end.is_idle:
             notes.append(f"the cluster is still busy after {MAX_TRANSITIONS} transitions")
         notes += (unreachable := unreachable_after(outcomes, end))
@@ -129,14 +156,16 @@ class LossStage:
         return with_outcomes(case, outcomes)
 
     def _explained(
-        self, outcomes: list[Outcome], cib: EditedCib, lost: Collection[str], obstacles: Sequence[Problem]
-    ) -> list[Outcome]:
+        self, outcomes: list[Outcome], cib: EditedCib, lost: Collection[str], obstacles: Sequence[Problem],
+        failed: Sequence[FailingStart],
+    ) -> list[Outcome]:  # fmt: skip
         if not any(each.result in DOWN or each.is_problem for each in outcomes):
             return outcomes
         judged = judge(cib.root, self._baseline.now_s)
         instances, settings = instances_by_id(judged.cluster), self._baseline.settings
+        failed = (*self._baseline.failed_starts, *failed)
         return [
-            replace(each, reasons=_reasons(judged, instances[each.resource], each, lost, obstacles, settings))
+            replace(each, reasons=_reasons(judged, instances[each.resource], each, lost, obstacles, settings, failed))
             if each.result in DOWN or each.is_problem
             else each
             for each in outcomes
@@ -151,9 +180,17 @@ class LossStage:
         return instances_by_id(self._decided)
 
 
+def _notes_on(failed: Sequence[FailingStart], outcomes: Sequence[Outcome]) -> list[str]:
+    """Return sentences about the failed starts that are no reason of an outcome, because another node takes over."""
+    explained = {reason.id for each in outcomes for reason in each.reasons}
+    warnings = distinct(each.warning for each in failed if each.warning.id not in explained)
+    notes = [f"a start fails during the recovery: {each.text}" for each in warnings[:MAX_NOTED_STARTS]]
+    return notes + [f"{len(warnings) - len(notes)} more starts fail"] * (len(warnings) > len(notes))
+
+
 def _reasons(
     judged: Judgement, parts: Sequence[Resource], outcome: Outcome, lost: Collection[str], obstacles: Sequence[Problem],
-    settings: Settings,
+    settings: Settings, failed: Collection[FailingStart],
 ) -> tuple[Problem, ...]:  # fmt: skip
     """Return why a primitive is down. The scheduler knows that a node is unclean; `obstacles` say why it stays so."""
     cluster = judged.cluster
@@ -170,7 +207,7 @@ def _reasons(
         return (*obstacles, error("no-quorum", (), text, remedy))
     if outcome.result == "blocked" and obstacles:
         return tuple(obstacles)
-    if reasons := reasons_of(judged, parts, lost):
+    if reasons := reasons_of(judged, parts, lost, failed):
         return reasons
     name, remedy = outcome.resource, f"ha explain {outcome.resource}"
     if all(part.managed for part in parts):
@@ -208,7 +245,7 @@ def record_failure(cib: EditedCib, part: Resource, node: str) -> None:
     assert history is not None
     name, interval_ms = history.get("id", ""), integer(monitor.get("interval")) or 0
     wanted, exit_code = (
-        (_PROMOTED, _FAILED_PROMOTED) if monitor.get("rc-code") == str(_PROMOTED) else (0, _GENERIC_ERROR)
+        (_PROMOTED, _FAILED_PROMOTED) if monitor.get("rc-code") == str(_PROMOTED) else (0, GENERIC_ERROR)
     )
     result = Result(name, "monitor", interval_ms, node, exit_code, wanted, None)
     cib.record(history, result)

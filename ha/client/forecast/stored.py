@@ -31,6 +31,8 @@ class Forecast(Struct, frozen=True, kw_only=True):
     """For each loss that leaves half of the votes: the survivors, which the arbiter is assumed to grant quorum."""
     settings_digest: str = ""
     """Of the votes and times in the files of the node that has made it. Only the DC compares it."""
+    starts_digest: str = ""
+    """Of the failing starts that `losses` respect. Release 0.4.0 knows none, so they are not a part of `digest`."""
 
     def coded_unchecked(self) -> tuple[Unchecked, ...]:
         """Return `unchecked_items`, also for a forecast of release 0.4.0, whose sentences are all of one kind."""
@@ -38,9 +40,10 @@ class Forecast(Struct, frozen=True, kw_only=True):
             not_checked("promotion-score-unknown", (), text) for text in self.unchecked
         )
 
-    def fits(self, digest: str, now_s: int) -> bool:
-        """Return True if it holds for the cluster with this digest."""
-        return self.digest == digest and (self.expires_at_s is None or now_s < self.expires_at_s)
+    def fits(self, digest: str, now_s: int, starts_digest: str = "") -> bool:
+        """Return True if it holds for the cluster with these digests."""
+        is_expired = self.expires_at_s is not None and now_s >= self.expires_at_s
+        return (self.digest, self.starts_digest) == (digest, starts_digest) and not is_expired
 
 
 def load(root: Root) -> Forecast | None:

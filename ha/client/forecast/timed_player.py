@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Plays a transition in which every action takes its whole timeout, and a node may be impossible to fence."""
+"""Plays a transition in which every action takes its whole timeout, a start may fail, and a node may be unfenceable."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from lxml.etree import _Element as Element
 
+from ha.cib.language.node_names import node_key
 from ha.cib.language.values import integer
 from ha.pe.core.status.failcounts import base_name
 from ha.pe.simulate.cluster_player import ClusterPlayer
@@ -16,6 +17,9 @@ from ha.pe.simulate.play import Step
 
 Durations = Mapping[tuple[str, str], int]
 """The last measured milliseconds, by primitive and operation."""
+STARTS = ("start", "migrate_from")
+"""The operations that bring a resource onto a node."""
+FAILED_START = "failed start"
 
 
 class Elapsed(NamedTuple):
@@ -54,17 +58,22 @@ class TimedPlayer(ClusterPlayer):
 
     `futile_starts` has the connections to lost remote nodes, each with the number of nodes that try it in turn. Such a
     start is performed as "connect", and the actions that wait for it are left to the next transition.
+
+    `exit_codes` has the starts that fail, by primitive and `node_key`. Such a start is performed as FAILED_START. It
+    holds back only the actions that wait for it, so that many failures do not need as many transitions.
     """
 
     def __init__(
         self, cib: EditedCib, graph: bytes, is_known: Callable[[str], bool], start: Elapsed, durations: Durations,
         fencing_ms: Callable[[str, Collection[str]], int | None], futile_starts: Mapping[str, int],
+        exit_codes: Mapping[tuple[str, str], int],
     ) -> None:  # fmt: skip
         super().__init__(cib, graph, (), is_known, lambda _: None, lambda _: None)
         self.performed: list[Performed] = []
         self._start = start
         self._durations = durations
         self._futile_starts = futile_starts
+        self._exit_codes = exit_codes
         self._inputs = {action: step.inputs for step in self.left for action in step.actions}
         self._ends: dict[str, Elapsed] = {}
         targets = {str(action.get("on_node")) for action in self._inputs if _is_fencing(action)}
@@ -90,6 +99,8 @@ class TimedPlayer(ClusterPlayer):
                 return
             if operation not in ("cancel", "delete"):
                 end = self._after(end, action, self._durations.get((resource, operation)))
+            if operation in STARTS and (exit_code := self._exit_codes.get((resource, node_key(node)))):
+                self.failures, operation = [f"{primitive.get('id')}_{operation}_0@{node}={exit_code}"], FAILED_START
             self.performed.append(Performed(operation, resource, node, end))
         elif action.tag == "crm_event":
             if operation == "stonith":
@@ -97,6 +108,8 @@ class TimedPlayer(ClusterPlayer):
             self.performed.append(Performed(operation, "", node, end))
         self._ends[str(action.get("id"))] = end
         super()._do(action)
+        if self.failures:
+            self.failures, self.abort_priority = (), 0
 
     def _unfence(self, action: Element, node: str) -> None:
         """Record what the controller records, or the node would be unfenced in every transition."""

@@ -2,6 +2,7 @@
 """Rehearsal: what the cluster would do after the loss of nodes or the failure of a resource. Nothing is changed.
 
 run           the entry point
+background    keeps the stored forecast current, on the DC
 model         the report's records
 source        the CIB and the settings to rehearse, from the cluster or a file
 worker        a process that plays cases

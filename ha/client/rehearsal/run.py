@@ -17,7 +17,7 @@ from ha.client.rehearsal.cases import Fault, resource_faults
 from ha.client.rehearsal.expectations import check_names, judge_line, losses_of, open_choices
 from ha.client.rehearsal.model import Case, Report
 from ha.client.rehearsal.pool import Pool
-from ha.client.rehearsal.source import Source, read_source
+from ha.client.rehearsal.source import Source, read_source, with_failing_starts
 from ha.config.form.tree import Form
 from ha.pe.model.document import CibError
 from ha.root import Root
@@ -45,6 +45,7 @@ def rehearse(
     report_progress = on_progress or (lambda _done, _total: None)
     cases: list[Case] = []
     try:
+        source = with_failing_starts(root, source)
         with contextlib.closing(Pool(workers)) as pool:
             baseline = pool.settle(source, int(time.time()))
             if not baseline.nodes:

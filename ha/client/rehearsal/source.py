@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+import time
+
 from lxml.etree import _Element as Element
 from msgspec import Struct
 from msgspec.structs import replace
@@ -17,12 +19,14 @@ from ha.client.forecast.settings import Settings, read_settings
 from ha.client.rehearsal.fence_devices import fence_agents, fencing_of, fencing_status
 from ha.client.source.arbiter import read_arbiter
 from ha.client.source.cib import read_cib
+from ha.client.status.failing_starts import failing_starts, read_evidence
 from ha.config.form.tree import Form
 from ha.config.form.vocabulary import Expectation
 from ha.config.remote_nodes import defined_nodes
 from ha.ipc.client import listens
 from ha.pe.model.document import CibError, lxml_tree
 from ha.pe.simulate.edited_cib import EditedCib
+from ha.pe.view import view_of
 from ha.root import Root
 
 
@@ -37,6 +41,8 @@ class Source(Struct, frozen=True):
     expectations: tuple[Expectation, ...]
     assumptions: tuple[str, ...]
     warnings: tuple[str, ...]
+    is_live: bool = False
+    """It is the running cluster, to which a form may have been applied."""
 
 
 def read_source(root: Root, content: Form | bytes | None) -> Source:
@@ -71,7 +77,24 @@ def read_source(root: Root, content: Form | bytes | None) -> Source:
     ids = tuple(each.get("id", "") for part in cib.iterfind("configuration/resources") for each in part.iter(*kinds))
     defined = (node for part in cib.iterfind("configuration") for node in defined_nodes(part))
     nodes += tuple(node.name for node in defined if node.kind == "remote")
-    return Source(edited.text(), settings, nodes, ids, expectations, (*assumptions, *assumed, *unknown), warnings)
+    assumptions += (*assumed, *unknown)
+    return Source(edited.text(), settings, nodes, ids, expectations, tuple(assumptions), warnings, is_live)
+
+
+def with_failing_starts(root: Root, source: Source) -> Source:
+    """Add the starts that would fail in the running cluster. A CIB file has none. Raises ClientError and CibError."""
+    if not source.is_live:
+        return source
+    try:
+        evidence = read_evidence(root)
+    except ClientError as error:
+        text = f"every start succeeds, because the result of the resource drill cannot be read: {error}"
+        return replace(source, assumptions=(*source.assumptions, text))
+    if not evidence.has_findings:
+        return source
+    now_s = int(time.time())
+    failing = failing_starts(view_of(read_cib(root, changes.PROGRAM), now_s), evidence, view_of(source.cib, now_s))
+    return replace(source, settings=replace(source.settings, failing_starts=failing))
 
 
 def _parsed(xml: bytes) -> Element:

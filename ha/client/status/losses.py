@@ -2,18 +2,20 @@
 """What the loss of each node would do, as a part of readiness. Pure functions.
 
 The DC's stored forecast is used if it fits the CIB. Otherwise a small cluster that is idle is rehearsed at once. In
-the remaining cases the earlier warnings stay, so that a recovery neither raises one nor interrupts one.
+the remaining cases the earlier warnings stay, so that a recovery neither raises one nor interrupts one. An
+earlier loss that needs a start which has since been found to fail no longer counts as survived.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ha.client.forecast.digest import digest_of, has_steady_nodes, is_at_rest, needs_forecast
-from ha.client.forecast.record import NEEDS_NODE, NO_FAILOVER, SUSPENDED, NodeLoss
+from ha.cib.language.node_names import node_key
+from ha.client.forecast.digest import digest_of, digest_of_starts, has_steady_nodes, is_at_rest, needs_forecast
+from ha.client.forecast.record import NEEDS_NODE, NO_FAILOVER, SUSPENDED, Effect, FailingStart, NodeLoss
 from ha.client.forecast.stored import Forecast
 from ha.client.forecast.suspensions import suspensions_of
 from ha.client.problems import Problem, Unchecked, not_checked, warning
@@ -58,10 +60,10 @@ class LossCheck:
 
     def outlook(self, *, is_busy: bool) -> Outlook:
         """Return the losses and their findings. `is_busy` means that the verdict already shows work in progress."""
-        cluster, stored = self._cluster, self._observed.forecast
+        cluster, observed, stored = self._cluster, self._observed, self._observed.forecast
         if not self._applies:
             return Outlook()
-        if stored is not None and stored.fits(self._digest, cluster.now):
+        if stored is not None and stored.fits(self._digest, cluster.now, digest_of_starts(observed.failing_starts)):
             return self._current(stored)
         if is_busy or not self._has_steady_nodes:  # the status shows that already
             return self._earlier()
@@ -77,8 +79,9 @@ class LossCheck:
     def _rehearsed(self) -> Forecast:
         from ha.client.forecast.making import make_forecast  # it would add a quarter to the imports of every status
 
-        assert self._observed.read_settings is not None
-        settings = replace(self._observed.read_settings(), fencing=self._observed.fencing)
+        observed = self._observed
+        assert observed.read_settings is not None
+        settings = replace(observed.read_settings(), fencing=observed.fencing, failing_starts=observed.failing_starts)
         return make_forecast(self._cluster, settings, self._digest)
 
     def _current(self, forecast: Forecast) -> Outlook:
@@ -100,9 +103,22 @@ class LossCheck:
     def _earlier(self, *unchecked: Unchecked) -> Outlook:
         stored = self._observed.forecast or Forecast(digest="")
         online = {node.name for node in self._cluster.nodes if is_there(node)}
-        losses = tuple(replace(each, is_current=False) for each in stored.losses if each.node in online)
+        losses = tuple(_outdated(each, self._observed.failing_starts) for each in stored.losses if each.node in online)
         ties = self._refused_ties(stored)[1] if online.issuperset(stored.ties) else []
         return Outlook(losses, (*ties, *_lasting(stored, self._cluster, online), *unchecked), is_known=False)
+
+
+def _outdated(loss: NodeLoss, failing: Sequence[FailingStart]) -> NodeLoss:
+    """Return an earlier loss, in which the effects that need one of the failing starts are unknown."""
+
+    def doubted(effect: Effect) -> Effect:
+        nodes = [node_key(name) for name in effect.nodes if effect.result in ("moved", "restarted", "started")]
+        reasons = tuple(each.warning for each in failing if each.resource == effect.resource and each.node in nodes)
+        return replace(effect, result="unknown", reasons=reasons) if reasons else effect
+
+    effects = tuple(map(doubted, loss.effects))
+    is_doubted = loss.survives and (effects != loss.effects or (failing and loss.omitted))
+    return replace(loss, survives=None if is_doubted else loss.survives, effects=effects, is_current=False)
 
 
 def _is_small(cluster: Cluster) -> bool:

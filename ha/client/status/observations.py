@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 
 from msgspec import Struct
 
+from ha.client.forecast.record import FailingStart
 from ha.client.forecast.settings import Settings
 from ha.client.forecast.stored import Forecast
 from ha.client.problems import Problem
@@ -53,5 +54,7 @@ class Observations(Struct, frozen=True, kw_only=True):
     """The Unix time at which the reports had arrived."""
     forecast: Forecast | None = None
     """The forecast that the DC has stored. It may not fit the CIB."""
+    failing_starts: tuple[FailingStart, ...] = ()
+    """The starts that would fail, according to the warnings in `readiness`."""
     read_settings: Callable[[], Settings] | None = None
     """Returns this node's votes and times, for a rehearsal. None if losses are not to be checked, as for a CIB file."""

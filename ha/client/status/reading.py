@@ -38,6 +38,7 @@ from ha.client.status.actions import is_slow
 from ha.client.status.alerts import has_alerts
 from ha.client.status.corosync import Corosync, membership_problems
 from ha.client.status.disks import Faults, disk_problems, faults_of, warning_before_stop
+from ha.client.status.failing_starts import failing_starts, read_evidence
 from ha.client.status.haresources import status_of_pair
 from ha.client.status.links import Reception, link_problems
 from ha.client.status.members import online_members
@@ -142,6 +143,7 @@ def _observe(root: Root, cib: bytes, cluster: Cluster) -> Observations:
     faults = _disk_faults(root, reports, asks_cib="cib" not in down)
     disks = disk_problems(faults, _view_of_ccm(root) if faults and "ccm" not in down else None)
     drilled = () if is_partial or "attrd" in down else drills.read_findings(root, cluster, reports)
+    evidence = None if is_partial else _records(down, partial(read_evidence, root))
     deliveries = partial(alert_deliveries.load, root, MEMBERS_TIMEOUT_MS)
     return Observations(
         node=root.node_name() if own is None else own.name,
@@ -160,6 +162,7 @@ def _observe(root: Root, cib: bytes, cluster: Cluster) -> Observations:
         other_findings=findings,
         readiness=() if is_partial else (*_node_checks(root, cluster, reports, down, findings), *drilled),
         forecast=None if is_partial else _records(down, partial(stored.load, root)),
+        failing_starts=() if evidence is None else failing_starts(cluster, evidence),
         read_settings=partial(live_settings, root, cluster),
     )
 

@@ -49,7 +49,7 @@ function summaryOf(effects, omitted, { resources }) {
   return distinct.slice(0, 3).join("; ") + (more ? `; and ${more} more` : "");
 }
 
-/** Return the arguments of `badge` for a loss. A rehearsal assumes that every start works, so only readiness is green. */
+/** Return the arguments of `badge` for a loss. A rehearsal knows only some reasons why a start fails, so only readiness is green. */
 function lossLook({ survives, effects, is_current: isCurrent }, { readiness }) {
   if (!isCurrent) return ["neutral", "being rehearsed", "clock"];
   if (survives === null) return ["neutral", "unknown", "unknown"];
@@ -108,7 +108,7 @@ function noLosses({ nodes }) {
 /** Say why the outcomes of a rehearsal are not the whole answer. */
 function caveat({ readiness, verdict, problems, losses }) {
   if (readiness === "ready" || (readiness === "unknown" && !losses.length)) return null;
-  const assumption = losses.length ? " The outcomes below assume that every start and every fencing works." : "";
+  const assumption = losses.length ? " The outcomes below assume that every start and every fencing works, unless it is known to fail." : "";
   if (readiness === "unknown") {
     return muted((verdict === "error" ? "Readiness is unknown while the cluster has an error." : "Readiness is unknown, because not everything could be checked.") + assumption);
   }

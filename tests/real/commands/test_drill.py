@@ -52,6 +52,9 @@ def test_a_finding_is_a_warning_until_the_dc_sees_the_repair(cluster):
     set_preflight(cluster, "n2", "echo 'error: no such directive' >&2; exit 1")
     assert "the preflight fit of x fails on n2: error: no such directive" in ha(cluster, "resource drill x", 1)
     wait_until(lambda: warnings(cluster) == ["preflight-failed:x,n2"], 30, what="the warning")
+    assert "why x: the preflight fit of x fails on n2" in ha(cluster, "rehearse", 1)
+    losses = json.loads(cluster.run("n2", "ha", "status", "--output-as", "json").stdout)["losses"]
+    assert [each["survives"] for each in losses] == [False, True]
     set_preflight(cluster, "n2", "true")
     root = cluster.layout.root("n1")
     wait_until(lambda: background.refresh(root) and not warnings(cluster), 120, 1, "the end of the warning")

@@ -17,7 +17,7 @@ const RESULTS = {
   stopped: ["neutral", "power", "It runs nowhere."],
   demoted: ["neutral", "warning", "It runs, but no instance is promoted."],
   blocked: ["neutral", "pause", "Its recovery waits for an operator."],
-  unknown: ["neutral", "unknown", "It needs the promotion of an instance whose agent has set no promotion score."],
+  unknown: ["neutral", "unknown", "It needs the promotion of an instance whose agent has set no promotion score, or a start that an accepted warning says would fail."],
 };
 
 /** Return the arguments of `badge` for an outcome. */
