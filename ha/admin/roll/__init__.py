@@ -8,6 +8,7 @@ interrupted roll continues from any node.
     order           which node is next                                              pure
     replicas        where instances are promoted, and which could take over         pure
     problems        which problems of the status are new                            pure
+    findings        which warnings of the resource drill stop a roll                pure
     release_0_3_0   how that release recognises a problem                           pure
     cluster         reads and changes the cluster, through this node's workers
     hosts           runs commands on the nodes, and reboots them

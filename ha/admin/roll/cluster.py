@@ -9,30 +9,37 @@ from collections.abc import Collection, Iterable
 from msgspec.structs import replace
 
 from ha.admin import lifecycle
+from ha.admin.roll.findings import Findings
 from ha.admin.roll.problems import of_status, outages
 from ha.admin.roll.replicas import Instance, promotable_instances
 from ha.attrd.msg import Attribute
 from ha.cib.language.node_names import node_key
 from ha.cib.language.values import is_true
 from ha.client import nodes
+from ha.client.drill.running import drill
 from ha.client.editing.transient import ASK_TIMEOUT_MS, set_transient
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.forecast.baseline import settle
+from ha.client.forecast.baseline import Baseline, settle
 from ha.client.problems import Problem
 from ha.client.proposals import commit, read_cluster
-from ha.client.rehearsal.absence import Absence, rehearse_absence
+from ha.client.rehearsal.absence import Absence, Starts, rehearse_absence, rehearse_return
 from ha.client.rehearsal.source import read_source
 from ha.client.rehearsal.stop_resets import Resets, resets_by_stop
 from ha.client.source.attributes import query
 from ha.client.source.idle import await_idle
 from ha.client.source.member_reports import member_reports
 from ha.client.source.roll_record import ATTRIBUTE, Record, newest_record
+from ha.client.status import drills
+from ha.client.status.failing_starts import drill_warnings, failing_starts, read_evidence
 from ha.client.status.members import online_members
 from ha.client.status.reading import disk_warnings, read_status
+from ha.config.name_lists import listed
 from ha.ipc.client import Connection, NotConnected
 from ha.pe.model.document import CibError
 from ha.root import Root
+
+DRILL_TIMEOUT_S = 120
 
 
 class LiveCluster:
@@ -82,11 +89,38 @@ class LiveCluster:
 
     def rehearse(self, names: Iterable[str]) -> dict[str, Absence]:
         """Return what the cluster would lack without each of these nodes that is online."""
-        source = read_source(self._root, None)
         with ClientError.wrapping(CibError, Exit.DATA_ERROR, "the CIB cannot be used: "):
-            baseline = settle(source.cib, source.settings, int(time.time()))
+            baseline = self._baseline()
             online = {node_key(name): name for name in baseline.nodes}
             return {name: rehearse_absence(baseline, online[name]) for name in names if name in online}
+
+    def rehearse_return(self, node: str) -> Starts:
+        """Return the starts that the end of the node's standby would cause."""
+        with ClientError.wrapping(CibError, Exit.DATA_ERROR, "the CIB cannot be used: "):
+            return rehearse_return(self._baseline(), node)
+
+    def _baseline(self) -> Baseline:
+        source = read_source(self._root, None)
+        return settle(source.cib, source.settings, int(time.time()))
+
+    def findings(self, timeout_s: float) -> Findings:
+        """Drill the resources now, unless the drill is off, and return the warnings that hold then.
+
+        A drill that fails or is incomplete leaves the earlier warnings, and is no error.
+        """
+        gaps = []
+        if drills.interval_s(read_cluster(self._root)):
+            try:
+                if silent := drill(self._root, timeout_s=min(timeout_s, DRILL_TIMEOUT_S)).failed_nodes:
+                    gaps.append(f"the resource drill has no answer from {listed(silent)}")
+            except ClientError as error:
+                gaps.append(f"the resource drill has failed: {error}")
+        try:
+            evidence = read_evidence(self._root)
+        except ClientError as error:
+            return Findings(gaps=[*gaps, f"the result of the resource drill cannot be read: {error}"])
+        cluster = read_cluster(self._root)
+        return Findings(failing_starts(cluster, evidence), drill_warnings(cluster, evidence), gaps)
 
     def is_in_standby(self, node: str) -> bool:
         return any(each.name == "standby" and is_true(each.value) for each in nodes.attributes(self._root, node))

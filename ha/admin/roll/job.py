@@ -26,6 +26,8 @@ class Job(msgspec.Struct, frozen=True):
     """Go on even if it is not known whether another instance can be promoted."""
     this_node_last: bool = False
     """The node on which the command is typed comes last, even if others have promoted instances."""
+    accepted_findings: tuple[str, ...] = ()
+    """The ids of the warnings about a failing start that existed when the operator gave --accept-problems."""
 
     @property
     def keeps_coordinator(self) -> bool:

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from ha.admin.kit.lock import ClusterLock
 from ha.admin.roll.cluster import LiveCluster
+from ha.admin.roll.findings import Findings
 from ha.admin.roll.handover import Handover
 from ha.admin.roll.hosts import Hosts
 from ha.admin.roll.job import Job, continued
@@ -47,8 +48,8 @@ class Roll:
     def __init__(self, cluster: LiveCluster, hosts: Hosts, handover: Handover, lock: ClusterLock) -> None:
         self._cluster, self._hosts, self._handover, self._lock = cluster, hosts, handover, lock
 
-    def plan(self, job: Job) -> RollPlan:
-        """Check that the job can be done, and change nothing."""
+    def plan(self, job: Job, *, accept_problems: bool = False) -> RollPlan:
+        """Check that the job can be done, and change nothing. `accept_problems` covers the drill's present findings."""
         assert not (job.reboot and job.in_place)
         if job.reboot and not self._hosts.can_reboot:
             raise ClientError(Exit.USAGE, "--reboot needs nodes that own their machines, and this one has a --root")
@@ -67,6 +68,12 @@ class Roll:
         absences = {} if begun else self._cluster.rehearse(left)  # a node in standby would falsify the result
         if not job.in_place and (objection := objection_to(absences, job)):
             raise _unchanged(objection)
+        findings = Findings() if job.in_place or not left else self._cluster.findings(job.timeout_s)
+        job = replace(job, accepted_findings=findings.ids) if accept_problems else job
+        starts = {start for each in absences.values() for start in each.starts}
+        if objection := findings.objection_to(starts, job):
+            raise _unchanged(objection)
+        warnings += findings.sentences()
         warnings += [f"if a reload fails, {line}" for line in describe_obstacles(absences)]
         warnings += self._cluster.disk_warnings(left) if job.reboot else []
         for resets in map(self._cluster.resets_by_stop, left if job.reboot else ()):

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from ha.admin.kit.progress import wait_while
 from ha.admin.roll.cluster import LiveCluster
+from ha.admin.roll.findings import Findings
 from ha.admin.roll.hosts import Hosts
 from ha.admin.roll.job import Job
 from ha.admin.roll.problems import is_reported_by, new_problems, with_problems
@@ -20,7 +21,7 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.problems import Problem
 from ha.client.process.clock import Clock
-from ha.client.rehearsal.absence import Absence
+from ha.client.rehearsal.absence import Absence, Starts
 from ha.client.source.roll_record import NodeProgress, Record
 from ha.config.name_lists import listed
 from ha.lib.masking import mask
@@ -30,6 +31,7 @@ PROBLEM_GRACE_S = 20.0
 """How long a new problem may last in an idle cluster. An agent may set its promotion score only at its next monitor."""
 PROMOTION_GRACE_S = 120.0
 """The same if the agents still have to choose an instance to promote, which can take them several monitors."""
+DRILL_POLL_S = 10.0
 MAX_RECORDED_FAILURE = 300
 
 
@@ -66,8 +68,11 @@ class Steps:
     """Takes nodes through the steps of a job. All methods raise ClientError."""
 
     def __init__(
-        self, job: Job, cluster: LiveCluster, hosts: Hosts, report: Callable[[Event], None], clock: Clock = time
-    ) -> None:
+        self, job: Job, cluster: LiveCluster, hosts: Hosts, report: Callable[[Event], None], clock: Clock = time,
+        shown: Collection[str] = (),
+    ) -> None:  # fmt: skip
+        """`shown` has the warnings that the operator has seen already."""
+        self._shown = set(shown)
         self._job, self._cluster, self._hosts, self._report, self._clock = job, cluster, hosts, report, clock
 
     def roll_node(self, node: str) -> Record:
@@ -129,6 +134,7 @@ class Steps:
             raise objection
         is_new = not cluster.is_in_standby(node)
         if is_new:
+            self._require_movable(progress, frozenset(start for each in absences.values() for start in each.starts))
             for text in last_replica_warnings(cluster.instances(), node):
                 self._report(Event(node, text))
             active = cluster.active_on(node)
@@ -141,6 +147,37 @@ class Steps:
                 cluster.end_standby(node)
                 self._report(Event(node, "ending the standby, so that the services can return"))
             raise ClientError(Exit.ERROR, f"the other nodes have not taken over: {'; '.join(failures)}")
+
+    def _require_movable(self, progress: NodeProgress, starts: Starts) -> None:
+        """Raise if the standby would cause a start that fails.
+
+        The node then counts as not begun. Otherwise it would come first in a roll that is to repair the other node.
+        """
+        try:
+            if starts:
+                self._require_startable(progress.node, starts)
+        except ClientError:
+            if progress.step == "command" and (record := self._cluster.load()):
+                self._cluster.save(replace(record, current=None))
+            raise
+
+    def _require_startable(self, node: str, starts: Starts) -> None:
+        """Drill the resources, and raise if one of these starts would fail. Report the drill's other warnings.
+
+        A node that has just booted may still lack a mount or a device, so a finding gets the grace of a new problem.
+        """
+        job, findings = self._job, Findings()
+
+        def objection() -> ClientError | None:
+            nonlocal findings
+            findings = self._cluster.findings(job.timeout_s)
+            return findings.objection_to(starts, job)
+
+        if error := wait_while(objection, min(PROBLEM_GRACE_S, job.timeout_s), DRILL_POLL_S, self._clock):
+            raise error
+        for text in (each for each in findings.sentences() if each not in self._shown):
+            self._shown.add(text)
+            self._report(Event(node, f"warning: {text}"))
 
     def _await_second_copy(self, node: str) -> None:
         def why_not(_left_s: float = 0) -> str:
@@ -200,6 +237,7 @@ class Steps:
         node, job = progress.node, self._job
         self._cluster.await_idle(job.timeout_s)
         if progress.ends_standby:
+            self._require_startable(node, self._cluster.rehearse_return(node))
             self._report(Event(node, "back in the cluster; ending the standby"))
             self._cluster.end_standby(node)
         elif not job.in_place:

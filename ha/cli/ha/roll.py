@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 
 import click
 
@@ -86,10 +87,11 @@ def roll(
             _abandon(whole, dry_run)
             return
         with terminal.progress("checking all nodes"):
-            plan = whole.plan(job)
+            plan = whole.plan(job, accept_problems=accept_problems)
         _show_plan(plan, hosts.own, with_steps=dry_run)
         if not dry_run:
-            _run(whole, plan, hosts.own, lambda report: Steps(job, cluster, hosts, report), accept_problems)
+            steps = partial(Steps, plan.job, cluster, hosts, shown=plan.warnings)
+            _run(whole, plan, hosts.own, steps, accept_problems)
 
 
 def _abandon(whole: Roll, dry_run: bool) -> None:

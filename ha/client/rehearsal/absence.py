@@ -6,12 +6,16 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from lxml.etree import _Element as Element
 from msgspec.structs import replace
 
+from ha.cib.language.node_names import is_same_node, node_key
+from ha.cib.language.values import is_true
 from ha.client.forecast.baseline import Baseline, fencer_of
-from ha.client.forecast.convergence import Simulator, outcomes_of, unreachable_after
+from ha.client.forecast.convergence import Converged, Simulator, outcomes_of, unreachable_after
 from ha.client.forecast.outcomes import instances_by_id, reasons_of
 from ha.client.forecast.quorum import Survivors
+from ha.client.forecast.timed_player import STARTS
 from ha.client.rehearsal.model import Outcome
 from ha.client.source.arbiter import Arbiter
 from ha.config.name_lists import listed
@@ -19,6 +23,9 @@ from ha.pe.explain.recorded_run import judge
 from ha.pe.simulate.edited_cib import EditedCib
 
 MAX_EXPLAINED = 10
+
+Starts = frozenset[tuple[str, str]]
+"""Primitives, each with the `node_key` of a node on which the cluster would start it."""
 
 
 class Absence(NamedTuple):
@@ -30,12 +37,14 @@ class Absence(NamedTuple):
     """The primitives that need a promotion on a node on which their agent has set no promotion score."""
     promotions: Sequence[tuple[str, str]] = ()
     """Each primitive that would be promoted in place of an instance on the node, and where."""
+    starts: Starts = frozenset()
+    """The starts that the standby causes, and those that its end causes."""
 
 
 def rehearse_absence(baseline: Baseline, node: str) -> Absence:
     """Return what would happen without this online node. Raises CibError."""
     cib = EditedCib(baseline.cib)
-    simulator = Simulator(fencer_of(cib, baseline.settings, baseline.now_s), baseline.durations, baseline.now_s)
+    simulator, was_in_standby = _simulator(cib, baseline), bool(_standby_pairs(cib, node))
     cib.set_transient(cib.node_state(node), "standby", "on")
     end = simulator.converge(cib, promoted=baseline.promoted)
     if left := [each.xml_id for host in end.cluster.nodes if host.name == node for each in host.running]:
@@ -55,7 +64,34 @@ def rehearse_absence(baseline: Baseline, node: str) -> Absence:
     obstacles = _explained(down, cib, baseline.now_s, absent) if down else unreachable_after(outcomes, end)
     promoted = (each for each in outcomes if each.result == "promoted")
     moves = [(each.resource, to) for each in promoted for to in each.promoted_after if to not in each.promoted_before]
-    return Absence(obstacles, unknown, moves)
+    returns = frozenset() if was_in_standby else _end_standby(cib, simulator, node)
+    return Absence(obstacles, unknown, moves, _starts(end) | returns)
+
+
+def rehearse_return(baseline: Baseline, node: str) -> Starts:
+    """Return the starts that the end of this node's standby would cause. Raises CibError."""
+    cib = EditedCib(baseline.cib)
+    return _end_standby(cib, _simulator(cib, baseline), node)
+
+
+def _simulator(cib: EditedCib, baseline: Baseline) -> Simulator:
+    return Simulator(fencer_of(cib, baseline.settings, baseline.now_s), baseline.durations, baseline.now_s)
+
+
+def _end_standby(cib: EditedCib, simulator: Simulator, node: str) -> Starts:
+    for pair in _standby_pairs(cib, node):
+        pair.set("value", "off")
+    return _starts(simulator.converge(cib))
+
+
+def _standby_pairs(cib: EditedCib, node: str) -> list[Element]:
+    holders = (*cib.root.iterfind("configuration/nodes/node"), *cib.status.iterchildren("node_state"))
+    own = (each for each in holders if is_same_node(each.get("uname"), node))
+    return [pair for each in own for pair in each.iterfind(".//nvpair[@name='standby']") if is_true(pair.get("value"))]
+
+
+def _starts(end: Converged) -> Starts:
+    return frozenset((each.resource, node_key(each.node)) for each in end.performed if each.operation in STARTS)
 
 
 def _explained(down: list[Outcome], cib: EditedCib, now_s: int, absent: set[str]) -> list[str]:

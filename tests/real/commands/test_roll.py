@@ -41,6 +41,18 @@ def test_the_last_nodes_failure_is_reported_and_its_steps_can_be_repeated():
         assert (answer["order"], answer["finished"]) == (["n1"], True)
         assert json.loads(cluster.run("n2", "ha", "status", "--output-as", "json").stdout)["problems"] == []
 
+        # The command breaks the service on the first node, which only a drill during the roll can find.
+        for node in cluster.layout.nodes:
+            (check := cluster.layout.root(node).path("/etc/ha.d/check.d/fit")).parent.mkdir(mode=0o755, exist_ok=True)
+            check.write_text(f"#!/bin/sh\ntest ! -e {cluster.layout.root(node).path('/broken')}\n")
+            check.chmod(0o755)
+        cluster.run("n1", "ha", "option", "set", "resource-drill-interval=1h")
+        cluster.run("n1", "ha", "resource", "set", "web", "--meta", "preflight-command=fit")
+        cluster.run("n1", "ha", "constraint", "location", "web", "n1")
+        stopped = roll(cluster, "n1", "--", 'touch "$HA_ROOT/broken"')
+        assert stopped.returncode == 107 and "ha problem accept preflight-failed:web,n2" in stopped.stderr
+        assert cluster.where("web") == ["n1"] and not broken.exists()
+
 
 def test_a_roll_asks_nothing_on_a_terminal():
     with running(2, "vm") as cluster:

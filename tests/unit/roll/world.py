@@ -4,6 +4,7 @@
 import copy
 from collections import Counter
 
+from ha.admin.roll.findings import Findings
 from ha.admin.roll.replicas import Instance
 from ha.admin.roll.run import Roll
 from ha.admin.roll.steps import Steps
@@ -39,11 +40,15 @@ class World:
         self.resync_s, self.current_at = 0, Counter()
         self.stale_until = Counter()
         """As with DRBD, whose instance can be promoted during a resync."""
+        self.drill = Findings
+        self.moves, self.returns = {}, {}
+        """For each node, the starts that its standby causes, and those that the end of it causes."""
 
     def roll(self, job, on="n1", **options):
         here = self._seen_from(on)
         roll = Roll(here, here, here, here)
-        return roll.run(roll.plan(job), Steps(job, here, here, print, here), print, **options)
+        plan = roll.plan(job, **options)
+        return roll.run(plan, Steps(plan.job, here, here, print, here, plan.warnings), print, **options)
 
     def did(self, action):
         return [node for each, node in self.log if each == action]
@@ -97,9 +102,18 @@ class World:
 
     def rehearse(self, names):
         return {
-            name: Absence(self.obstacles.get(name, ()), self.unknown_promotions.get(name, ()), self._promotions(name))
+            name: Absence(
+                self.obstacles.get(name, ()), self.unknown_promotions.get(name, ()), self._promotions(name),
+                frozenset(self.moves.get(name, ())) | self.rehearse_return(name),
+            )
             for name in names
-        }
+        }  # fmt: skip
+
+    def rehearse_return(self, node):
+        return frozenset(self.returns.get(node, ()))
+
+    def findings(self, timeout_s):
+        return self.drill()
 
     def _promotions(self, leaving):
         return [
