@@ -26,7 +26,7 @@ _GENERAL = re.compile(
 )
 """The programs and packages that any service may use, and whose versions and settings say nothing about it."""
 _LEFT_BEHIND = re.compile(
-    r"^[.#]|~$|\d{6}|\d{4}-\d\d|\.\d+$|(?i:[._-](bak|backup|old|orig|save|new|tmp|copy|disabled|sample|example|dist)\b)"
+    r"^[.#]|~$|\d{6}|\d{4}-\d\d|\.\w+\.\d$|(?i:[._-](bak|backup|old|orig|save|new|tmp|copy|disabled|sample|example|dist)\b)"
     r"|\.(dpkg-|ucf-|rpm)|-available$|^README"
 )
 _OF_ONE_NODE = re.compile(r"^(ssh_host_|rndc\.|debian\.cnf|initiatorname)|snakeoil|\.(key|pub|db|lock|pid|log|state)$")
@@ -79,7 +79,7 @@ def is_key_or_certificate(content: bytes) -> bool:
 
 def meaning(content: bytes, node_words: re.Pattern[str] | None = None) -> str:
     """Return a text without comment lines and spacing, and with a mark in place of the nodes' names and addresses."""
-    lines = (" ".join(line.split()) for line in content.decode(errors="backslashreplace").splitlines())
+    lines = (" ".join(line.split()) for line in content.decode("utf-8-sig", "backslashreplace").splitlines())
     text = "\n".join(line for line in lines if line and not line.startswith(_COMMENTS))
     return node_words.sub("@", text) if node_words else text
 

@@ -40,6 +40,7 @@ FOUNDING_MS = 10_000
 DYNAMIC_IDS = range(61_184, 65_520)
 """systemd chooses one of these at each start of a unit with DynamicUser=yes."""
 _VOLATILE = ("/run", "/var/run", "/tmp", "/var/tmp", "/dev", "/proc", "/sys")
+_DATA = ("/var",)
 _OUTPUTS = (".pid", ".log", ".lock", ".out", ".state", ".db", ".sqlite", ".sqlite3")
 _SEPARATORS = re.compile(r"[=:,;'\"()]")
 
@@ -177,7 +178,7 @@ class _Search:
             self._gap = f"it has more than {MAX_FILES} configuration files"
         # The folder of a template unit also has the files of other instances.
         files = [each for each in files[:MAX_FILES] if all(word in each for word in instance.split("-"))]
-        return [each for each in self._files([*self._unit.environment_files, *files]) if not self._is_own_work(each)]
+        return self._files([*self._unit.environment_files, *files])
 
     def _walk(self, path: str) -> Iterator[str]:
         status = None if settings.is_unused(path) or settings.is_of_one_node(path) else self._status(path)
@@ -193,7 +194,7 @@ class _Search:
 
     def _is_input(self, path: str) -> bool:
         """Return False for a file in the command line that the service may create by itself."""
-        is_data = is_below(path, ["/var"]) and not settings.is_installed(path)
+        is_data = is_below(path, _DATA) and not settings.is_installed(path)
         return not is_data and self._is_lasting(path)
 
     def _may_be_required(self, path: str) -> bool:
@@ -204,17 +205,12 @@ class _Search:
     def _is_lasting(self, path: str) -> bool:
         """Return True for a folder, or for a file that is configuration or has not changed since the start."""
         status = self._status(path)
-        if status is None or path in self._prepared or path.endswith(_OUTPUTS) or self._is_own_work(path):
+        if status is None or path in self._prepared or path.endswith(_OUTPUTS):
             return False
         if not stat.S_ISREG(status.st_mode):
             is_from_start = self._starts.covers(self._read(path, partial(birth_ms, path)) or 0)
             return stat.S_ISDIR(status.st_mode) and not is_from_start
         return is_below(path, ("/etc", "/usr")) or not self._is_newer(status)
-
-    def _is_own_work(self, path: str) -> bool:
-        """Return True for a file that the running service has probably written, such as a zone that it has updated."""
-        status = self._status(path)
-        return status is not None and status.st_uid in self._uids and self._is_newer(status)
 
     def _is_newer(self, status: os.stat_result) -> bool:
         began_ms = self._began_ms or self._starts.first_ms

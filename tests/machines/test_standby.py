@@ -78,8 +78,8 @@ FAULTS = {
     "account-differs:shop,n2": ("usermod --uid 901 shop", "usermod --uid 900 shop"),
     "package-differs:shop,n2": (PACKAGE.format("1.9-1"), PACKAGE.format("1.10-1")),
     "configuration-differs:nginx,n2": (f"sed -i s/8000/7000/ {SITE_FILE}", f"sed -i s/7000/8000/ {SITE_FILE}"),
-    "certificate-expired:nginx,n2,+etc+ssl+shop.pem": ("cp expired.pem /etc/ssl/shop.pem", "cp valid.pem /etc/ssl/shop.pem"),
-    "mounted-at-boot:data,n2": ("echo '/var/shared /srv/data/ none bind' >>/etc/fstab", "sed -i '$s/$/,noauto/' /etc/fstab"),
+    "certificate-expired:nginx,n2,+etc+ssl+shop.pem": tuple(f"cp {x}.pem /etc/ssl/shop.pem" for x in ("old", "valid")),
+    "mounted-at-boot:data,n2": ("echo '/var/shared /srv/data/ none bind' >>/etc/fstab", "sed -i '$d' /etc/fstab"),
     "port-taken:shop,n2,8000+tcp": ("systemd-run --unit other python3 -m http.server 8000", "systemctl stop other"),
     "port-blocked:legacy,n2,8002+tcp": tuple(f"ip rule {x} ipproto tcp sport 8002 blackhole" for x in ("add", "del")),
     "file-missing:reports,n2,+opt+reports+reports.py": ("mv /opt/reports/reports.py .", "mv reports.py /opt/reports"),
@@ -101,7 +101,7 @@ def install(cluster):
         machine.write(SITE_FILE, SITE.format(name=machine.name, address=machine.address))
         certificate, key = certificate_and_key(30 + machine.number)
         machine.write("/root/valid.pem", certificate)
-        machine.write("/root/expired.pem", certificate_and_key(-1)[0])
+        machine.write("/root/old.pem", certificate_and_key(-1)[0])
         machine.write("/etc/ssl/shop.key", key, 0o600)
     cluster.run_on_all(
         f"{PACKAGE.format('1.10-1')} && cp valid.pem /etc/ssl/shop.pem && useradd --system --uid 900 shop && "

@@ -143,6 +143,8 @@ def _show_verdict(report: Report, critical: Sequence[str], limit: int | None) ->
     failed = sum(not each.passed for each in report.expectations)
     if report.passed:
         text = "every expect line holds" if report.expectations else "the cluster survives the loss of any one node"
+        if not report.expectations and _has_unknown_outcome(report):
+            text = "no loss is known to keep a service down, but some outcomes are unknown"
     elif not any(each.nodes for each in report.resources):
         text = "no resource runs, even without a failure"
     elif failed:
@@ -150,6 +152,10 @@ def _show_verdict(report: Report, critical: Sequence[str], limit: int | None) ->
     else:
         text = f"the cluster does not recover fully from the loss of {_listed(critical, limit, ' or ')}"
     terminal.line(Styled("Passed: ", "good") if report.passed else Styled("Failed: ", "bad"), text)
+
+
+def _has_unknown_outcome(report: Report) -> bool:
+    return any(each.result == "unknown" for case in report.cases if case.kind == "lose" for each in case.outcomes)
 
 
 def _listed(names: Iterable[str], limit: int | None, separator: str = ", ") -> str:

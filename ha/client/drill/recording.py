@@ -11,7 +11,7 @@ from ha.client.drill.asking import Gap
 from ha.client.drill.model import Result
 from ha.client.drill.tasks import Task
 from ha.client.problems import Unchecked
-from ha.client.status.drills import EXCUSED, NEEDS_UPGRADE, Found, Record
+from ha.client.status.drills import EXCUSED, FAILS_START, NEEDS_UPGRADE, Found, Record
 
 MAX_FINDINGS = 100
 """Further findings appear when these have been repaired."""
@@ -55,7 +55,7 @@ def updated(
     lacking |= {node: gap for node, gap in gaps.items() if node in asked and not gap.is_interrupted}
     return replace(
         record,
-        findings=tuple(sorted([*kept, *new], key=lambda each: isinstance(each.coded, Unchecked))[:MAX_FINDINGS]),
+        findings=_most_important([*kept, *new]),
         excused=excused,
         gaps={node: gap.reason for node, gap in lacking.items()},
         gap_codes={node: gap.code for node, gap in lacking.items()},
@@ -70,7 +70,13 @@ def with_nodes(record: Record, results: Sequence[Result], gaps: Collection[str],
     new = [found for each in results if each.node not in gaps for found in _findings(each, "", now_s)]
     kept = (x for x in record.findings if x.resource or any(node in gaps for node in x.coded.subjects))
     repeated = {each.coded.id for each in new}
-    return replace(record, findings=(*new, *(x for x in kept if x.coded.id not in repeated))[:MAX_FINDINGS])
+    return replace(record, findings=_most_important([*new, *(x for x in kept if x.coded.id not in repeated)]))
+
+
+def _most_important(findings: list[Found]) -> tuple[Found, ...]:
+    """Return the starts that would fail, then the differences, and then what was not checked, as far as they fit."""
+    findings.sort(key=lambda each: (isinstance(each.coded, Unchecked), each.coded.code not in FAILS_START))
+    return tuple(findings[:MAX_FINDINGS])
 
 
 def _findings(result: Result, definition: str, now_s: int) -> Iterator[Found]:

@@ -17,6 +17,8 @@ live_readiness  its part that the members report: `links`, `votes`, `newcomers` 
 carriers     the links that resources require
 accepted     the warnings that the operator has accepted
 node_checks  what each node's configuration check has found
+drills       what the resource drill has found
+failing_starts  the starts that would fail, for every prediction
 losses       what the loss of each node would do, from the forecast
 disks        disks that cannot be written, and what that costs the cluster
 actions      the actions that take long

@@ -51,7 +51,7 @@ function resultItem({ resource, node, outcome, is_running: isRunning, problems, 
   return h("li", null, h("div", null,
     h("p", { class: "row" }, h("strong", null, node ? `${resource} on ${node}` : resource), badge(...look)),
     problems.map((problem) => [h("p", null, prose(problem.text)), remedy(problem.remedy)]),
-    [...unchecked, ...notes].map((note) => h("p", { class: "muted" }, prose(note)))));
+    [...new Set([...unchecked, ...notes])].map((note) => h("p", { class: "muted" }, prose(note)))));
 }
 
 function drillView({ results }) {

@@ -61,9 +61,7 @@ def test_a_finding_is_a_warning_until_the_dc_sees_the_repair(cluster):
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="validate-all is isolated, which needs root")
-def test_the_option_drills_a_changed_resource(cluster):
-    assert "ha option set resource-drill-interval=1h" in ha(cluster, "config check")
-    ha(cluster, "option set resource-drill-interval=1h")
+def test_a_changed_resource_is_drilled_unless_the_option_is_0(cluster):
     ha(cluster, "resource set x fails=validate-all@n2")
     root = cluster.layout.root("n1")
     wait_until(lambda: background.refresh(root) and warnings(cluster), 120, 1, "the warning")
@@ -72,7 +70,7 @@ def test_the_option_drills_a_changed_resource(cluster):
     cluster.await_replication()
     assert warnings(cluster) == []
     ha(cluster, "option set resource-drill-interval=0")
-    assert "resource-drill-interval" not in ha(cluster, "config check")
+    assert "the standbys are not examined, because the drill is off" in ha(cluster, "status")
 
 
 def test_a_start_kills_the_drill_which_is_then_repeated(cluster):

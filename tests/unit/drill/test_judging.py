@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from ha.client.drill.judging import Comparison
 from ha.client.drill.tasks import tasks_of
-from ha.drill.model import Facts, Outcome, Place, Report, Tree
+from ha.drill.model import Facts, Interface, NodeFacts, Outcome, Place, Report, Tree
 from tests.unit.drill.samples import ADDRESS, MOUNT, VOLUMES, after, cluster_of
 
 PASSED, FAILED, HANGS = Outcome("passed"), Outcome("failed", "bad", 1, 7), Outcome("timeout", "no answer")
@@ -88,6 +88,7 @@ def test_the_installation_has_the_ids_of_the_configuration_check():
 def test_validate_all_is_judged_by_the_reference(outcome, control, is_found):
     result = judged([MOUNT], Facts(validation=outcome), control=control)
     assert (codes(result), bool(result.notes)) == (["validation-failed"] if is_found else [], not is_found)
+    assert result.outcome == ("failed" if is_found else "unchecked")
 
 
 @pytest.mark.parametrize(("there", "found"), [(PASSED, ["validation-failed"]), (FAILED, [])])
@@ -103,6 +104,61 @@ def test_validate_all_of_a_stopped_resource_is_judged_by_any_node(there, found):
 def test_a_preflight_may_fail_only_for_what_predecessors_supply(predecessors, outcome, control, is_found):
     result = judged(predecessors, Facts(preflight=outcome), Facts(preflight=PASSED), control)
     assert codes(result) == (["preflight-failed"] if is_found else [])
+
+
+@pytest.mark.parametrize(("here", "passing", "control", "quoted"), [
+    ({1: "test failed", 2: "unknown directive"}, {}, {1: "test failed"}, "unknown directive"),
+    ({1: "test failed"}, {}, {1: "test failed"}, None),
+    ({3: "cannot tune", 1: "test failed"}, {3: ""}, {1: "test failed"}, None),
+])  # fmt: skip
+def test_an_excused_line_of_a_preflight_hides_no_other(here, passing, control, quoted):
+    outcome = replace(FAILED, reason="cannot open /srv/data/a", names_supplied=True, complaints=here)
+    there = Facts(preflight=replace(PASSED, complaints=passing))
+    result = judged([MOUNT], Facts(preflight=outcome), there, replace(OTHER, complaints=control))
+    assert [each.text.rpartition(": ")[2] for each in result.problems] == ([quoted] if quoted else [])
+    assert result.outcome == ("failed" if quoted else "unchecked")
+
+
+def test_a_preflight_does_not_quote_a_line_that_it_also_prints_where_it_passes():
+    outcome = replace(FAILED, reason="cannot tune", complaints={3: "cannot tune", 2: "unknown directive"})
+    (problem,) = judged([], Facts(preflight=outcome), Facts(preflight=replace(PASSED, complaints={3: ""}))).problems
+    assert problem.text.endswith(": unknown directive")
+
+
+UNIT, WAN = "agent: 'systemd:shop'", "agent: IPaddr2, params: {ip: 198.51.100.2}"
+ON_ETH1 = "agent: IPaddr2, params: {ip: 198.51.100.3, nic: eth1}"
+ROUTE = "agent: 'ocf:heartbeat:Route', params: {destination: 0.0.0.0/0, gateway: 198.51.100.1}"
+CARD, TUNNEL = Interface(("198.51.100.2/29",)), Interface(("198.51.100.2/29",), is_software=True)
+
+
+@pytest.mark.parametrize(("predecessor", "app", "there", "here", "outcome"), [
+    (UNIT, ON_ETH1, CARD, None, "failed"), (UNIT, ON_ETH1, TUNNEL, None, "unchecked"),
+    (UNIT, ON_ETH1, TUNNEL, TUNNEL, "failed"), (MOUNT, ON_ETH1, TUNNEL, None, "failed"),
+    (WAN, ROUTE, CARD, Interface(), "unchecked"), (ADDRESS, ROUTE, CARD, Interface(), "failed"),
+])  # fmt: skip
+def test_only_a_predecessor_that_can_make_a_network_excuses_its_absence(predecessor, app, there, here, outcome):
+    (task,) = tasks_of(cluster_of(after(predecessor, app=app)), "app")
+    answers = {
+        "n1": Report({"app": Facts()}, node=NodeFacts(interfaces={"eth1": there})),
+        "n2": Report({"app": Facts(validation=FAILED)}, node=NodeFacts(interfaces={"eth1": here} if here else {})),
+    }
+    comparison = Comparison(task, "n2", answers)
+    assert comparison.result([(each, PASSED) for each in comparison.controls()]).outcome == outcome
+
+
+def test_a_unit_may_need_its_own_mount_and_a_file_that_a_predecessor_writes():
+    program, variables = Place("/srv/app/run", "missing"), Place("/etc/app.env", "missing")
+    here = Facts(unit_places={"ExecStart 0": program, "EnvironmentFile 1": variables})
+    there = Facts(unit_places={"EnvironmentFile 1": replace(variables, state="present")})
+    assert codes(judged([UNIT], here, there)) == ["program-missing", "file-missing"]
+    there = Facts(unit_places={"EnvironmentFile 1": replace(variables, state="present", is_from_start=True)})
+    assert codes(judged([UNIT], replace(here, mount_units=("-.mount", "srv-app.mount")), there)) == []
+
+
+def test_a_cloned_unit_may_start_at_boot():
+    (task,) = tasks_of(cluster_of("resources: {app: {agent: 'systemd:app', clone: true}}\n", on=None), "app")
+    answers = {"n2": Report({"app": Facts(command_to_disable="systemctl disable app")})}
+    assert Comparison(task, "n2", answers).result([]).outcome == "ok"
 
 
 def compared(here, there, key_id=""):

@@ -12,11 +12,12 @@ from ha.client.drill.asking import Gap
 from ha.client.source import shared_records
 from ha.client.status import drills
 from ha.crm.msg import State
-from ha.drill.model import Facts, Outcome, Report
+from ha.drill.model import Facts, NodeFacts, Outcome, Report
 from ha.root import Root
 from tests.unit.drill.samples import ADDRESS, after, cluster_of
 
 HOURLY = "options: {resource-drill-interval: 1h}\n"
+OFF = "options: {resource-drill-interval: 0}\n"
 TWO = after(ADDRESS)
 MASKED = Facts(unit_state="masked")
 WARNING = "unit-unusable:app,n2"
@@ -28,6 +29,7 @@ class Dc:
     def __init__(self, monkeypatch):
         self.now, self.epoch, self.stored = int(time.time()), 0, None
         self.facts, self.gaps, self.unfit, self.asked = {}, {}, {}, []
+        self.nodes = {}
         monkeypatch.setattr(time, "time", lambda: self.now)
         monkeypatch.setattr(drills, "load", lambda _: self.stored and shared_records.decode(self.stored, drills.Record))
         monkeypatch.setattr(drills, "store", lambda _, record: setattr(self, "stored", shared_records.encode(record)))
@@ -46,7 +48,7 @@ class Dc:
         """Return the resources that n2 was asked about."""
         self.now += after_s
         self.asked = []
-        assert 0 < background.refresh(Root.choose()) <= background.CALL_EVERY_S
+        assert 0 < background.refresh(Root("")) <= background.CALL_EVERY_S
         return self.asked
 
     def findings(self, settled_s=0):
@@ -63,7 +65,9 @@ class Dc:
         names = {node: [each.resource.id for each in plan.subjects] for node, plan in plans.items()}
         self.asked += names.get("n2", [])
         facts = {node: {name: self.facts.get((name, node), Facts()) for name in names[node]} for node in plans}
-        return {node: self.gaps.get(node) or Report(facts[node]) for node in plans}
+        return {
+            node: self.gaps.get(node) or Report(facts[node], node=self.nodes.get(node, NodeFacts())) for node in plans
+        }
 
 
 @pytest.fixture
@@ -78,6 +82,45 @@ def test_all_are_drilled_every_interval_and_a_changed_one_at_once(dc):
     assert dc.refresh(-7_200) == ["p0", "app"]  # the clock was set back
 
 
+def test_a_cluster_that_has_never_set_the_option_is_drilled_hourly(dc):
+    dc.facts["p0", "n2"] = MASKED
+    assert (dc.configure(TWO).refresh(), dc.findings()) == (["p0", "app"], ["unit-unusable:p0,n2"])
+    dc.facts.clear()
+    assert (dc.refresh(60), dc.refresh(3_539), dc.refresh(1)) == (["p0"], [], ["p0", "app"])
+
+
+def test_an_excuse_is_listed_as_not_checked_and_is_not_drilled_every_minute(dc):
+    dc.facts["app", "n2"] = Facts(validation=Outcome("failed", "no address", names_supplied=True))
+    dc.refresh()
+    assert (dc.findings(), dc.refresh(60)) == (["drill-excused:n2"], [])
+    assert dc.texts() == ["the drill cannot test all of app on n2; for the reasons: ha resource drill"]
+    dc.facts["app", "n2"] = Facts(validation=Outcome("postponed"))
+    assert (dc.refresh(3_600), dc.findings()) == (["p0", "app"], ["drill-excused:n2"])
+    dc.facts.clear()
+    assert (dc.refresh(3_600), dc.findings()) == (["app", "p0"], [])
+
+
+def test_a_finding_about_the_nodes_lasts_until_its_repair_and_needs_no_resource(dc):
+    dc.nodes["n3"] = NodeFacts(clock_s=7_200)
+    dc.configure("resources: {}\n").refresh()
+    assert dc.findings() == ["clocks-differ"]
+    dc.gaps["n3"] = Gap("its job has failed")
+    dc.refresh(60)
+    assert dc.findings() == ["clocks-differ"]
+    assert dc.configure("resources: {}\n", offline=["n3"]).findings() == []
+    dc.nodes, dc.gaps = {}, {}
+    dc.configure("resources: {}\n").refresh(60)
+    assert dc.findings() == []
+
+
+def test_a_node_of_release_0_4_is_not_compared_until_its_upgrade(dc):
+    dc.nodes["n2"] = None
+    dc.refresh()
+    assert dc.findings() == ["drill-needs-upgrade:n2"]
+    dc.nodes.clear()
+    assert (dc.refresh(60), dc.findings()) == ([], [])
+
+
 def test_a_finding_is_drilled_every_minute_until_it_is_repaired(dc):
     dc.facts["app", "n2"] = MASKED
     dc.refresh()
@@ -87,14 +130,14 @@ def test_a_finding_is_drilled_every_minute_until_it_is_repaired(dc):
 
 
 def test_while_the_drill_is_off_only_the_findings_of_one_by_hand_are_followed(dc):
-    assert (dc.configure(TWO).refresh(), dc.stored, dc.findings(settled_s=9_999)) == ([], None, [])
+    assert (dc.configure(TWO + OFF).refresh(), dc.findings(settled_s=9_999)) == ([], ["drill-off"])
     dc.facts["app", "n2"] = MASKED
     running.drill(Root.choose())
-    assert (dc.findings(), dc.refresh(60)) == ([WARNING], ["app"])
+    assert (dc.findings(), dc.refresh(60)) == ([WARNING, "drill-off"], ["app"])
     dc.now += drills.GRACE_S  # as under a DC of an earlier release
-    assert dc.findings() == []
+    assert dc.findings() == ["drill-off"]
     dc.facts.clear()
-    assert (dc.refresh(), dc.findings(), dc.refresh(3_600)) == (["app"], [], [])
+    assert (dc.refresh(), dc.findings(), dc.refresh(3_600)) == (["app"], ["drill-off"], [])
 
 
 @pytest.mark.parametrize(("text", "options"), [
@@ -120,10 +163,11 @@ def test_a_node_that_fails_to_answer_is_not_checked_and_keeps_its_finding(dc):
 
 def test_a_finding_returns_with_its_node(dc):
     dc.facts["app", "n2"] = MASKED
-    dc.configure(TWO)
+    dc.configure(TWO + OFF)
     running.drill(Root.choose())
-    dc.configure(TWO, offline=["n2"]).refresh(60)
-    assert (dc.findings(), dc.configure(TWO).refresh(60), dc.findings()) == ([], ["app"], [WARNING])
+    dc.configure(TWO + OFF, offline=["n2"]).refresh(60)
+    assert dc.findings() == ["drill-off"]
+    assert (dc.configure(TWO + OFF).refresh(60), dc.findings()) == (["app"], [WARNING, "drill-off"])
 
 
 def test_a_node_of_an_earlier_release_is_not_asked_and_not_checked(dc):

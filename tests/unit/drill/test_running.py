@@ -26,4 +26,4 @@ def test_the_controls_of_many_failures_are_run_once_and_in_batches(monkeypatch):
     monkeypatch.setattr(running, "MAX_BATCH_BYTES", size * 3 // 2)
     run = running.Run(Root("/nowhere"), [task], time.monotonic() + 60)
     assert [[each.is_offline for each in plan.controls] for plan in plans if plan.controls] == [[False], [True]]
-    assert [each.outcome for each in run.results] == ["ok", "failed", "failed"]
+    assert [each.outcome for each in run.results] == ["unchecked", "failed", "failed"]
