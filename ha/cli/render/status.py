@@ -66,6 +66,8 @@ def _activity(status: Status, screen: Screen, full: bool) -> Iterator[str]:
         yield from screen.text(Styled("In progress:", "bold"), left if status.planned else "")
     for each in status.actions[: None if full else MAX_PROBLEMS]:
         times = f"has run for {each.age_ms // 1000} s (timeout {each.timeout_ms / 1000:g} s)"
+        if each.is_queued:
+            times = f"has waited for its turn for {each.age_ms // 1000} s"
         yield from screen.text("-", f"{each.operation} of {each.resource} on {each.node} {times}", indent=2)
     listed = {operation_wait(each.operation, each.resource, each.node, each.timeout_ms) for each in status.actions}
     yield from waiting_lines([wait for wait in status.waiting if wait not in listed], screen)

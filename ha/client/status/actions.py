@@ -34,9 +34,12 @@ def slow_actions(observed: Observations) -> tuple[Action, ...]:
         if (report := member.report) is None:
             continue
         found += (
-            Action(each.resource_id, each.operation, each.node or name, each.age_ms, each.timeout_ms)
+            Action(
+                each.resource_id, each.operation, each.node or name, each.age_ms, each.timeout_ms,
+                is_queued=not each.is_running,
+            )
             for each in report.operations
-        )
+        )  # fmt: skip
         found += (
             Action(each.resource_id, each.operation, name, each.running_ms, each.timeout_ms, each.interval_ms)
             for each in report.recurring
@@ -50,7 +53,7 @@ def slow_actions(observed: Observations) -> tuple[Action, ...]:
 def slow_stop_problems(cluster: Cluster, actions: Iterable[Action]) -> Iterator[Problem]:
     """Yield a warning for each stop that has used half of its timeout, with what its failure would lead to."""
     for action in actions:
-        if action.operation == "stop" and 2 * action.age_ms > action.timeout_ms:
+        if action.operation == "stop" and not action.is_queued and 2 * action.age_ms > action.timeout_ms:
             name = base_name(action.resource)
             outcome = f"{action.node} is fenced" if _failed_stop_fences(cluster, action) else "it counts as failed"
             used = f"has used more than half of its timeout of {action.timeout_ms / 1000:g} s"

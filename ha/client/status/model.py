@@ -129,6 +129,8 @@ class Action(Struct, frozen=True):
     timeout_ms: int
     interval_ms: int = 0
     """More than 0 for a run of a recurring operation."""
+    is_queued: bool = False
+    """It waits for its turn on the node. `age_ms` is then the time of that wait, and its timeout has not begun."""
 
 
 class UnfencedPeer(Struct, frozen=True):

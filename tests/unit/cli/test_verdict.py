@@ -208,10 +208,10 @@ def test_a_partial_cib_is_not_checked_and_passes():
 # Actions and restarts
 
 
-def stopping(age_ms):
+def stopping(age_ms, *, is_running=True):
     stop = {"resource_id": "a", "operation": "stop", "timeout_ms": 60_000, "age_ms": age_ms}
     dc = {"idle": False, "running": (RunningAction(node="n2", interval_ms=0, **stop),)}
-    own = member("n2", recurring=(), operations=(OperationLine(is_running=True, **stop),))
+    own = member("n2", recurring=(), operations=(OperationLine(is_running=is_running, **stop),))
     return status(cluster(resources=STOPPED_A), own, dc=dc)
 
 
@@ -221,6 +221,12 @@ def test_a_hanging_stop_is_busy_and_then_warns_of_the_fencing():
     late = stopping(31_000)
     assert (late.verdict, late.passes_check) == ("warning", True)
     assert texts(late)[0].endswith("if it times out, n2 is fenced")
+
+
+def test_a_stop_that_waits_for_its_turn_has_not_used_its_timeout():
+    found = stopping(90_000, is_running=False)
+    assert (found.verdict, found.problems) == ("busy", ())
+    assert "  - stop of a on n2 has waited for its turn for 90 s" in status_lines(found, Screen())
 
 
 def test_a_resource_runs_until_its_stop_has_ended():
