@@ -123,6 +123,18 @@ class Stall(msgspec.Struct, frozen=True, kw_only=True):
     for_ms: int
 
 
+class Startup(msgspec.Struct, frozen=True, kw_only=True):
+    """The progress of a crmd that has just started. Meanwhile the CIB's status may date from before a power cut."""
+
+    awaited: tuple[str, ...] = ()
+    """The other nodes that may still be booting."""
+    wait_ms: int = 0
+    """What remains of `initdead`."""
+    reported: tuple[str, ...] = ()
+    """The members whose present state is in the CIB. Only the DC knows any."""
+    has_quorum: bool = False
+
+
 class State(Message, frozen=True, kw_only=True):
     """The state of a crmd, in answer to GetState."""
 
@@ -153,6 +165,10 @@ class State(Message, frozen=True, kw_only=True):
     is_fencing_peer: bool = False
     peer_failure: str = ""
     """Why the last attempt to fence the peer has failed, or why none is made."""
+    startup: Startup | None = None
+    """Set until the crmd first follows a DC, or schedules as the DC. Releases before 0.5.0 do not send it."""
+    first_version: Version | None = None
+    """The version of the CIB with which this DC has ended its `startup`."""
     report: NodeReport | None = None
     """Set if the request has `with_report`."""
     absence: Absence | None = None

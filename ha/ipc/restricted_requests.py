@@ -81,7 +81,7 @@ def _without_resources(state: State) -> State:
     return State(
         request_id=state.request_id, node=state.node, fsm=state.fsm, dc=state.dc, idle=state.idle,
         transition_id=state.transition_id, version=state.version, is_backing_off=state.is_backing_off, view=state.view,
-        absence=state.absence,
+        absence=state.absence, startup=state.startup, first_version=state.first_version,
     )  # fmt: skip
 
 

@@ -483,6 +483,8 @@ class Controller:
             is_survivor=member.membership.view is not None and member.membership.view.is_survivor,
             is_fencing_peer=dc is not None and dc.fencing.is_fencing_peer,
             peer_failure=dc.fencing.peer_failure if dc is not None else "",
+            startup=dc.startup.describe() if dc is not None else member.startup(),
+            first_version=dc.startup.first_version if dc is not None else None,
         )
 
 

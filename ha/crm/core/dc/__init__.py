@@ -45,4 +45,5 @@ Resources
 Operators
     operator_requests   cleanup, simulated failures and the removal of nodes
     restarts, waits     resources that keep restarting, and what the DC is waiting for
+    startup             which nodes have reported to a DC that has just started
 """

@@ -46,6 +46,7 @@ from ha.crm.core.dc.scheduler import Scheduler
 from ha.crm.core.dc.shared_parts import SharedParts
 from ha.crm.core.dc.stalls import Stalls
 from ha.crm.core.dc.start_guard import StartGuard
+from ha.crm.core.dc.startup import DcStartup
 from ha.crm.core.dc.status_writer import StatusWriter
 from ha.crm.core.dc.survivor import Survival
 from ha.crm.core.dc.transition import Transition, TransitionPhase
@@ -139,6 +140,7 @@ class Dc:
         )
         self.node_requests = NodeRequests(m.local, shared, m.node_list, self.remote_nodes)
         self.waits = Waits(m.local, shared, self.recovery, self.fencing, guard)
+        self.startup = DcStartup(m.local, shared, m.fsm)
         self.audit = MonitorAudit(m.local, shared, m.router, m.node_reports, self.dispatcher, self.cleanups)
         self.stalls = Stalls(m.local, shared, self.courier, guard, self.fencing, self.fenced_peer, self.cleanups)
         self.progress = Progress(m.local, shared, self.stalls, self.dispatcher, self.cleanups)
@@ -182,6 +184,7 @@ class Dc:
         self.courier.send_due()
         self.commitments.follow_status()
         if self.scheduler.is_run_due and self._is_ready_to_schedule():
+            self.startup.on_ready_to_schedule(self._member.subscription.version)
             self.scheduler.run(self._member.subscription.generation)
         self.alert_reviews.finish_step()
         self.progress.finish_step(is_idle=self.is_idle)

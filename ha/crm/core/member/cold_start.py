@@ -14,6 +14,7 @@ from ha.crm.core.member.context import Context
 from ha.crm.core.member.losses import Losses
 from ha.crm.core.member.membership import Membership
 from ha.crm.model.status import NodeRecord
+from ha.crm.msg import Startup
 from ha.lib.machine import Keep
 
 RECORD = "cold-start-over"
@@ -68,6 +69,13 @@ class ColdStart:
     def has_never_met(self, node: str) -> bool:
         """Return True if all knowledge of the node may come from the CIB that this node read from disk at boot."""
         return node not in self._seen and self._ended_before_start_in != self._node_incarnation
+
+    def describe(self, status: Mapping[str, NodeRecord], reported: tuple[str, ...] = ()) -> Startup:
+        """Return the wait for the status. `reported` are the members whose present state is in the CIB."""
+        wait_ms, view = self.remaining_ms(status), self._membership.view
+        awaited = tuple(node for node in self.unseen_nodes(status) if wait_ms and node != self._context.node)
+        has_quorum = view is not None and view.quorate
+        return Startup(awaited=awaited, wait_ms=wait_ms, reported=reported, has_quorum=has_quorum)
 
     def remaining_ms(self, status: Mapping[str, NodeRecord]) -> int:
         """Return how much longer scheduling must wait for unseen nodes, or 0."""

@@ -41,6 +41,8 @@ class Fsm:
         self.state: State = "S_STARTING"
         self.without_dc_since: Instant | None = None
         """Since when this crmd has been waiting for an election."""
+        self.is_starting = True
+        """This crmd has neither followed a DC nor run the scheduler yet."""
 
     def become(self, state: State, reason: str, event: LogEvent | None = None) -> None:
         """Change to `state`, unless it is the current one or the crmd has terminated. MAY_BECOME must allow it."""
@@ -49,6 +51,8 @@ class Fsm:
         assert state in MAY_BECOME[self.state], f"protocol error: {self.state} => {state} ({reason})"
         self._outbox.log("info", f"state {self.state} => {state}: {reason}", event)
         self.state = state
+        if state in ("S_NOT_DC", "S_POLICY_ENGINE", "S_IDLE"):
+            self.is_starting = False
         if state not in ("S_PENDING", "S_ELECTION"):
             self.without_dc_since = None
         elif self.without_dc_since is None:

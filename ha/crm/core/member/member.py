@@ -47,7 +47,7 @@ from ha.crm.core.member.voter import Voter
 from ha.crm.core.member.watchdog_lease import WatchdogLease
 from ha.crm.core.member.withdrawals import Withdrawals
 from ha.crm.model import stalls
-from ha.crm.msg import JoinAck, Leave, Order, SetAlerts, Stall
+from ha.crm.msg import JoinAck, Leave, Order, SetAlerts, Stall, Startup
 from ha.heartbeat.msg import ModuleStatus, Nodes
 from ha.lrm.msg import GetHistory, History, OperationResult
 from ha.rmd.msg import LeaveCluster, WatchdogArmed
@@ -156,6 +156,10 @@ class Member:
         else:
             stall = Stall(cause=stalls.ELECTION, node=self.context.node, for_ms=self.context.now - since)
         return (stall,) if stall.for_ms >= patience_ms(self.context.settings.deadtime_ms) else ()
+
+    def startup(self) -> Startup | None:
+        """Return the progress of this crmd, which is not the DC, until it first follows one."""
+        return self.cold_start.describe({}) if self.fsm.is_starting else None
 
     def follow(self, dc: str) -> None:
         """Become a member under another node, which has won the election."""
