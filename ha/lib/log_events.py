@@ -172,6 +172,17 @@ class RemoteNodeLost(LogEvent, frozen=True):
     host: str
 
 
+class RestartedWithoutQuorum(LogEvent, frozen=True):
+    """The DC has started without having shut down, and has no quorum. It does not know whether other nodes still run.
+
+    It is logged for each view, until RecoveryClusterRestarted follows or a node that has stayed up joins.
+    """
+
+    at_ms: int
+    """The Unix time at which the crmd started."""
+    members: tuple[str, ...]
+
+
 class RecoveryPhase(LogEvent, frozen=True):
     """Base of the phases of a recovery, which one crmd measures by one clock."""
 
@@ -183,6 +194,12 @@ class RecoveryNodesLost(RecoveryPhase, frozen=True):
     """Nodes are missing from the new view, and did not shut down cleanly."""
 
     nodes: tuple[str, ...]
+
+
+class RecoveryClusterRestarted(RecoveryPhase, frozen=True):
+    """The cluster went down without a shutdown, and these members are back. It is dated when the DC's crmd started."""
+
+    members: tuple[str, ...]
 
 
 class RecoveryResourceFailed(RecoveryPhase, frozen=True, omit_defaults=True):

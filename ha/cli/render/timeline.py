@@ -22,13 +22,19 @@ WORDS: dict[Kind, str] = {
     "fencing": "fencing", "fenced": "fenced", "not-fenced": "FENCING FAILED", "stopped": "stopped",
     "start-ordered": "start sent", "started": "started", "failed": "FAILED", "done": "done",
     "connected": "connected", "disconnected": "connection lost", "power-status": "power status",
-    "kept": "resources kept",
+    "kept": "resources kept", "restarted": "restarted",
 }  # fmt: skip
-_QUALIFIERS: dict[Accuracy, str] = {"measured": "", "estimated": "about ", "at-least": "at least "}
+_QUALIFIERS: dict[Accuracy, str] = {
+    "measured": "",
+    "estimated": "about ",
+    "at-least": "at least ",
+    "at-most": "at most ",
+}
 _BEGINNINGS: dict[Accuracy, str] = {
     "measured": "the last sign of life",
     "estimated": "the last sign of life, estimated as token + consensus before corosync's new ring",
     "at-least": "or earlier: these logs do not show the last sign of life",
+    "at-most": "or later: this is the last activity in the logs before the nodes went down",
 }
 _STYLES: dict[State, Style] = {"recovered": "good", "not-recovered": "bad", "unknown": "warning"}
 

@@ -17,12 +17,12 @@ from ha.rmd.model import MGMTD
 Kind: TypeAlias = Literal[
     "worker", "silent", "in-doubt", "loss-seen", "proposed", "view-agreed", "dc", "decided", "fencing", "fenced",
     "not-fenced", "stopped", "start-ordered", "started", "failed", "done", "connected", "disconnected", "power-status",
-    "kept",
+    "kept", "restarted",
 ]  # fmt: skip
 CAUSAL_RANK: dict[Kind, int] = {
     "worker": 0, "silent": 1, "in-doubt": 2, "loss-seen": 3, "failed": 3, "proposed": 4, "view-agreed": 5, "dc": 6,
     "decided": 7, "fencing": 8, "fenced": 9, "not-fenced": 9, "stopped": 10, "start-ordered": 11, "started": 12,
-    "done": 13, "disconnected": 2, "connected": 12, "power-status": 0, "kept": 7,
+    "done": 13, "disconnected": 2, "connected": 12, "power-status": 0, "kept": 7, "restarted": 0,
 }  # fmt: skip
 """The order of events that have the same timestamp and no known causal order."""
 
@@ -69,7 +69,12 @@ class Event(Struct, frozen=True):
     @property
     def is_retold(self) -> bool:
         """Return True if the event was logged some time after it occurred, so that `serial` does not order it."""
-        return self.kind == "loss-seen"
+        return self.kind in ("loss-seen", "restarted")
+
+    @property
+    def is_restart(self) -> bool:
+        """Return True if the DC has started after the cluster, or at least its part of it, had gone down."""
+        return isinstance(self.logged, logged.RecoveryClusterRestarted | logged.RestartedWithoutQuorum)
 
 
 def recognise(lines: Iterable[LogLine]) -> list[Event]:
@@ -88,6 +93,8 @@ def recognise(lines: Iterable[LogLine]) -> list[Event]:
                 at_ms = event.at_ms
         else:
             meaning = _of_worker(event, line.node, failed_workers) or _of_cluster(event, line.node)
+        if isinstance(event, logged.RecoveryClusterRestarted | logged.RestartedWithoutQuorum):
+            at_ms = min(event.at_ms, line.at_ms)  # the wait for quorum has no limit
         if meaning is not None:
             found.append(Event(at_ms, line.node, line.module, line.pid, *meaning, detail, event, serial))
     return found
@@ -97,6 +104,8 @@ def _of_phase(event: logged.RecoveryPhase) -> _Meaning | None:
     match event:
         case logged.RecoveryNodesLost(_, nodes):
             return "loss-seen", (", ".join(nodes),)
+        case logged.RecoveryClusterRestarted():
+            return "loss-seen", ("all nodes",)
         case logged.RecoveryResourceFailed(_, resource, operation, node):
             return "loss-seen", (f"{resource} {operation} on {node}",)
         case logged.RecoveryView(_, view):
@@ -156,6 +165,8 @@ def _of_cluster(event: LogEvent, witness: str) -> _Meaning | None:
             meaning = "not-fenced", (node,)
         case logged.PeerUnfenced(node):
             meaning = "kept", (node,)
+        case logged.RestartedWithoutQuorum(_, members):
+            meaning = "restarted", members
         case logged.RemoteNodeLost(node):
             meaning = "disconnected", (node,)
         case logged.RemoteNodeConnected(node, host):

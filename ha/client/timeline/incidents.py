@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Groups events into incidents. All reports of one occurrence form an Entry, and related entries form an Incident.
 
-An incident begins with a silent node, a failed resource or worker, or a fencing. A clean shutdown, a join and a planned
-move are not incidents.
+An incident begins with a silent node, a failed resource or worker, a fencing, or the start of a cluster that went down
+as a whole. A clean shutdown, a join and a planned move are not incidents.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ from ha.client.timeline.causality import CALM_MARGIN_MS, CLOCKS_APART_MS, Skew, 
 from ha.client.timeline.events import Event, Kind, recognise
 from ha.client.timeline.outage import Outage, outage_of
 from ha.client.timeline.outcome import Outcome, Phases, lost_nodes, outcome_of, phases_of
+from ha.client.timeline.restarts import last_activity_ms, without_superseded
 from ha.lib import log_events as logged
 
 MAX_EVENTS = 50_000
@@ -36,6 +37,7 @@ _TROUBLE: tuple[Kind, ...] = (
     "not-fenced",
     "failed",
     "disconnected",
+    "restarted",
 )
 _LOSSES: tuple[Kind, ...] = ("silent", "in-doubt", "loss-seen", "failed", "disconnected")
 _ONE_WITNESS: tuple[Kind, ...] = ("decided", "done")
@@ -82,6 +84,8 @@ class Incident(Struct):
     skews: list[Skew] = []
     earlier: list[Event] = []
     """The routine events since the previous incident, such as the stops of a move that then failed."""
+    last_activity_ms: int | None = None
+    """If the whole cluster went down: the time of the last activity in the logs before that."""
 
     @property
     def begins_ms(self) -> int:
@@ -115,7 +119,7 @@ class Incident(Struct):
 
     @property
     def outage(self) -> Outage | None:
-        return outage_of(self.events(), self.earlier, self.skews)
+        return outage_of(self.events(), self.earlier, self.skews, self.last_activity_ms)
 
     def events(self) -> list[Event]:
         return [event for entry in self.entries for event in entry.events]
@@ -124,7 +128,7 @@ class Incident(Struct):
 def incidents_in(lines: Iterable[LogLine]) -> list[Incident]:
     """Return every incident in the lines of one or several logs, the oldest first."""
     unique = dict.fromkeys(lines)  # a log may have been given twice
-    events = recognise(unique)
+    events = recognise(without_superseded(unique))
     if len(events) > MAX_EVENTS:
         events = sorted(events, key=lambda event: event.at_ms)[-MAX_EVENTS:]
     ordered, inversions = in_order(events)
@@ -134,6 +138,8 @@ def incidents_in(lines: Iterable[LogLine]) -> list[Incident]:
         incident.entries = [each for entry in incident.entries for each in (*_answers_before(entry, answers), entry)]
         serials = {event.serial for event in incident.events()}
         incident.skews = skews_shown_by((a, b) for a, b in inversions if a.serial in serials or b.serial in serials)
+        if incident.entries[0].first.is_restart:
+            incident.last_activity_ms = last_activity_ms(unique, incident.entries[0].at_ms)
     return found
 
 
@@ -156,6 +162,8 @@ def _merge(events: list[Event]) -> list[Entry]:
     entries: list[Entry] = []
     latest: dict[tuple[Kind, tuple[str, ...], frozenset[str]], Entry] = {}
     for event in events:
+        if event.is_restart:  # what follows is no further report of anything before
+            latest.clear()
         key = (event.kind, event.subject, event.side)
         entry = latest.get(key)
         if entry is not None and _belongs_to(event, entry):
@@ -187,11 +195,17 @@ class _OpenIncident:
         """The nodes in `_lost_by` whose recovery has not finished."""
         self._stalled: set[str] = set()
         """DCs that became idle while resources did not run."""
+        self._restarted: set[str] = set()
+        """DCs that have logged a restart, and no step of the recovery yet. The wait for quorum may take any time."""
 
     def add(self, entry: Entry) -> None:
         self.incident.entries.append(entry)
         self._latest_ms = max(self._latest_ms, entry.at_ms)
         for event in entry.events:
+            if event.is_restart:
+                self._restarted.add(event.node)
+            elif event.is_phase:
+                self._restarted = set()
             if event.kind == "loss-seen":
                 self._recovering.add(event.node)
                 self._lost_by.setdefault(event.node, set()).update(lost_nodes([event]))
@@ -203,6 +217,10 @@ class _OpenIncident:
 
     def takes(self, entry: Entry) -> bool:
         """Return True if the entry belongs to this incident and does not start a new one."""
+        if entry.first.is_restart:  # nodes that have started together may each have been a DC
+            return bool(self._restarted) and entry.first.node not in self._restarted
+        if self._restarted and (self._recovering or not self._restarted.isdisjoint(entry.nodes)):
+            return True
         gap_ms = entry.at_ms - self._latest_ms
         if self._recovering:
             return gap_ms <= OPEN_MS
@@ -218,6 +236,8 @@ def _split(entries: list[Entry]) -> list[Incident]:
     doubts: list[Entry] = []
     routine: list[Event] = []
     for entry in entries:
+        if entry.first.is_restart:
+            doubts = []
         if found and not doubts and found[-1].takes(entry):
             found[-1].add(entry)
         elif entry.is_trouble:

@@ -28,7 +28,7 @@ from ha.lib import log_events as logged
 Activity: TypeAlias = Literal["fencing", "detection", "membership", "starting", "stopping", "scheduling", "waiting"]
 PRECEDENCE: tuple[Activity, ...] = ("fencing", "detection", "membership", "starting", "stopping", "scheduling")
 """A time that none of these covers is "waiting": for the takeover grace, for an operator, or for another attempt."""
-Accuracy: TypeAlias = Literal["measured", "estimated", "at-least"]
+Accuracy: TypeAlias = Literal["measured", "estimated", "at-least", "at-most"]
 
 DISPATCH_MS = 500
 """A shorter gap is the time that the DC takes to request the next action, and belongs to the part that follows."""
@@ -53,7 +53,10 @@ class Outage(Struct, frozen=True):
     duration_ms: int | None
     """None if the logs do not show that the resources run again. The parts then end with the last event."""
     accuracy: Accuracy
-    """`estimated` for the loss of a node on corosync, and `at-least` if the logs do not show the last sign of life."""
+    """`estimated` for the loss of a node on corosync, and `at-least` if the logs do not show the last sign of life.
+
+    `at-most` if the whole cluster went down, at some time after the last activity in the logs.
+    """
     has_starts: bool
     """False if no resource had to start. The duration then lasts until the DC is idle."""
     parts: tuple[Part, ...]
@@ -67,10 +70,13 @@ class Outage(Struct, frozen=True):
         return totals
 
 
-def outage_of(events: Sequence[Event], earlier: Sequence[Event], skews: Sequence[Skew]) -> Outage | None:
+def outage_of(
+    events: Sequence[Event], earlier: Sequence[Event], skews: Sequence[Skew], last_activity_ms: int | None = None
+) -> Outage | None:
     """Return the outage, or None if no crmd saw a loss or a failure.
 
     `events` are those of the incident and `earlier` those since the previous one, both in causal order.
+    `last_activity_ms` is the last sign of life of a cluster that went down as a whole.
     """
     own = leading_phases(events)
     if not own:
@@ -89,7 +95,7 @@ def outage_of(events: Sequence[Event], earlier: Sequence[Event], skews: Sequence
         if event.node not in partitioned or event.kind == "started":
             counted.append(replace(event, at_ms=event.at_ms - ahead_ms.get(event.node, 0)))
 
-    losses = list(_losses(counted, leader))
+    losses = list(_losses(counted, leader, last_activity_ms))
     first, accuracy = min(losses, key=lambda loss: loss[0].begins_ms)
     fencings = list(_fencings(counted))
     if any(not is_requested and span.begins_ms <= first.ends_ms for span, is_requested in fencings):
@@ -129,13 +135,16 @@ def _operation(finished: logged.OperationFinished, at_ms: int) -> Part:
     return Part(_ACTIVITY_OF[finished.operation], at_ms - finished.duration_ms, at_ms)
 
 
-def _losses(events: Sequence[Event], leader: str) -> Iterator[tuple[Part, Accuracy]]:
+def _losses(events: Sequence[Event], leader: str, last_activity_ms: int | None) -> Iterator[tuple[Part, Accuracy]]:
     """Yield for each failure and each lost node the span from its last sign of life until a crmd saw it."""
     for event in events:
         match event.logged:
             case logged.RecoveryResourceFailed(operation=operation, silent_ms=silent_ms):
                 span = Part(_ACTIVITY_OF.get(operation, "detection"), event.at_ms - (silent_ms or 0), event.at_ms)
                 yield span, "at-least" if silent_ms is None else "measured"
+            case logged.RecoveryClusterRestarted():
+                span = Part("waiting", min(last_activity_ms or event.at_ms, event.at_ms), event.at_ms)
+                yield span, "at-least" if last_activity_ms is None else "at-most"
             case logged.RecoveryNodesLost(nodes=nodes) if event.node == leader:
                 yield from (_silence(node, event, events) for node in nodes)
 
@@ -181,7 +190,7 @@ def _work(events: Sequence[Event], leader: str) -> Iterator[Part]:
         if not event.is_phase:
             continue
         kind_before, since_ms = before.get(event.node, (event.kind, event.at_ms))
-        before[event.node] = event.kind, event.at_ms
+        before[event.node] = "restarted" if event.is_restart else event.kind, event.at_ms  # then it waits for nodes
         if event.kind == "start-ordered":
             sent[event.subject] = event.at_ms
         elif event.kind == "started" and event.subject in sent:

@@ -14,6 +14,10 @@ from ha.lib import log_events as logged
 def title_of(incident: Incident) -> str:
     """Return a title such as "n1 lost" or "monitor of web failed on n2 (3 times)"."""
     causes = [f"{', '.join(lost)} lost"] if (lost := incident.lost) else []
+    if any(isinstance(event.logged, logged.RecoveryClusterRestarted) for event in incident.events()):
+        causes.insert(0, "the whole cluster went down")
+    elif (first := incident.entries[0].first).is_restart:
+        causes.insert(0, f"{', '.join(first.subject)} went down and started again, without quorum so far")
     places: dict[str, Counter[str]] = defaultdict(Counter)
     for failure in (each for each in incident.failures if each.resource not in lost):  # not its connection
         places[f"{failure.operation} of {failure.resource}"][failure.node] += 1

@@ -46,4 +46,5 @@ Operators
     operator_requests   cleanup, simulated failures and the removal of nodes
     restarts, waits     resources that keep restarting, and what the DC is waiting for
     startup             which nodes have reported to a DC that has just started
+    total_outage        logs that the whole cluster went down
 """

@@ -49,6 +49,7 @@ from ha.crm.core.dc.start_guard import StartGuard
 from ha.crm.core.dc.startup import DcStartup
 from ha.crm.core.dc.status_writer import StatusWriter
 from ha.crm.core.dc.survivor import Survival
+from ha.crm.core.dc.total_outage import TotalOutage
 from ha.crm.core.dc.transition import Transition, TransitionPhase
 from ha.crm.core.dc.triggers import Demand, Triggers
 from ha.crm.core.dc.waits import Waits
@@ -141,6 +142,7 @@ class Dc:
         self.node_requests = NodeRequests(m.local, shared, m.node_list, self.remote_nodes)
         self.waits = Waits(m.local, shared, self.recovery, self.fencing, guard)
         self.startup = DcStartup(m.local, shared, m.fsm)
+        self.total_outage = TotalOutage(m.local, shared, m.fsm)
         self.audit = MonitorAudit(m.local, shared, m.router, m.node_reports, self.dispatcher, self.cleanups)
         self.stalls = Stalls(m.local, shared, self.courier, guard, self.fencing, self.fenced_peer, self.cleanups)
         self.progress = Progress(m.local, shared, self.stalls, self.dispatcher, self.cleanups)
@@ -170,6 +172,7 @@ class Dc:
         if self.cib.is_ready:
             if self.joins.take_expired_wait():  # the scheduler would fence a new member that has no state
                 self._show_slow_members_as_joining()
+            self.total_outage.review()
             self.proof.review()
             self.fenced_peer.review()
             if self.returning.review():
@@ -298,6 +301,7 @@ class Dc:
         that a fenced node gets no takeover grace. A member's history comes before its later reports.
         """
         joined, remote_nodes = self.joins.confirmed_members(), self.status.copy.remote_nodes
+        self.total_outage.on_cib_loaded(cib)
         self.status.load(cib, joined)
         self.remote_nodes.on_cib_loaded(remote_nodes, joined)
         self.properties.load(cib)

@@ -1,15 +1,16 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The phases of recent recoveries, with the time of each, as events in the log and for programs that ask.
 
-A recovery begins with the loss of a node or the failure of a resource. It is done when the DC becomes idle. The DC
-then logs which of the affected resources do not run: those of the lost nodes, those that failed, and those that it
-stopped meanwhile. While any of them is down the recovery is stalled, and its end is logged again when that changes.
+A recovery begins with the loss of a node, the failure of a resource, or the return of a cluster that went down as a
+whole. It is done when the DC becomes idle. The DC then logs which of the affected resources do not run: those of the
+lost nodes, those that failed, and those that it stopped meanwhile. While any of them is down the recovery is stalled,
+and its end is logged again when that changes.
 """
 
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from enum import Enum, auto
 
 from ha.ccm.msg import View, ViewId
@@ -79,6 +80,15 @@ class Timeline:
             "loss-seen", f"{result.operation} of {name} failed on {node} (rc {result.rc}, {result.status})", event
         )
 
+    def on_cluster_restart(self, started_ms: int, stored: Iterable[NodeRecord]) -> None:
+        """Begin the recovery of all that ran on the `stored` nodes when the cluster went down."""
+        self._begin()
+        for record in stored:
+            self._affect_held(record)
+        members = self._membership.members
+        detail = f"the cluster went down without a shutdown, and has started again on {', '.join(members)}"
+        self._add("loss-seen", detail, log_events.RecoveryClusterRestarted(started_ms, members))
+
     def _begin(self) -> None:
         """Begin a recovery, unless one is running."""
         if self._recovery is not Recovery.RUNNING:
@@ -90,9 +100,12 @@ class Timeline:
             return
         running = {*self._membership.members, *(name for name, record in nodes.items() if record.is_remote)}
         for node in sorted(nodes.keys() - (running - {fenced})):
-            for name, record in nodes[node].resources.items():
-                if is_held(record.operations.values()):
-                    self._affect(name, promoted=is_promoted(record.operations.values()))
+            self._affect_held(nodes[node])
+
+    def _affect_held(self, node: NodeRecord) -> None:
+        for name, record in node.resources.items():
+            if is_held(record.operations.values()):
+                self._affect(name, promoted=is_promoted(record.operations.values()))
 
     def _affect(self, resource_id: str, *, promoted: bool) -> None:
         self._affected[resource_id] = promoted or self._affected.get(resource_id, False)
