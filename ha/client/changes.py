@@ -26,7 +26,9 @@ from lxml import etree
 from lxml.etree import _Element as Element
 
 from ha.cib.io import history
+from ha.cib.io.users import named_user
 from ha.cib.language.refusal import Rc, Refusal
+from ha.cib.model.acl import acls_apply_to
 from ha.cib.model.diff import apply_diff
 from ha.cib.model.document import Document
 from ha.cib.model.edit import Transaction
@@ -49,11 +51,14 @@ from ha.client.plan.three_way import Conflict, merged_cib
 from ha.client.source.access import sees_whole_cib
 from ha.client.source.cib import opened_cib, read_cib
 from ha.client.source.cib_choice import chosen_file
+from ha.client.source.hidden_parts import hidden_parts
 from ha.client.source.idle import STALLED_AFTER_S, Stalled, await_idle, is_idle_at
 from ha.ipc.accounts import name_of
 from ha.ipc.admission import MAX_NAME_LENGTH
 from ha.ipc.client import NotConnected
+from ha.pe.core.status.failcounts import base_name
 from ha.pe.io.collector import paused_collector
+from ha.pe.model.cluster import Cluster
 from ha.pe.view import view_of
 from ha.root import Root
 
@@ -222,7 +227,7 @@ def write(root: Root, plan: Plan, *, timeout_s: float = DEFAULT_TIMEOUT_S) -> st
         revision = _write_prepared(root, plan, plan.preparation, deadline)
     else:
         revision = _write_patch(root, plan)
-    if file is not None and earlier is not None:
+    if file is not None and earlier is not None and sees_whole_cib(root, earlier):  # a part must not be restored
         _add_to_history(file, earlier)
     return _remove_stopped(root, plan.stop_first, deadline) if plan.stop_first else revision
 
@@ -406,14 +411,15 @@ def _patch_for(plan: Plan, cib: Element) -> str:
     """Return the plan's patch, addressed to the present version of `cib`, or to any version if the plan insists.
 
     A CIB writer that does not know `ignore-status` compares num_updates too, and the write has to be repeated.
+    If ACLs hide the version, only the comparison of the visible configuration guards the write.
     """
     check_current(plan, cib)
     diff = _without_results(plan.patch)  # that of <cib> holds have-quorum and dc-uuid as they were
     etree.strip_elements(diff, "version")
-    if not plan.insists:
+    if not plan.insists and cib.attrib:
         diff.insert(0, version := etree.Element("version"))
         etree.SubElement(version, "source", {**counters(version_of(cib)), "ignore-status": "true"})
-    if not is_live():  # a cluster records the author itself
+    if not is_live() and not _is_under_acls(cib):  # a cluster records the author itself
         items = etree.SubElement(etree.SubElement(diff, "change", operation="modify", path="/cib"), "change-list")
         user = os.environ.get("CIB_user") or name_of(os.getuid())
         stamps = {"cib-last-written": time.asctime(time.gmtime()), "update-origin": socket.gethostname(),
@@ -421,6 +427,12 @@ def _patch_for(plan: Plan, cib: Element) -> str:
         for name, value in stamps.items():
             etree.SubElement(items, "change-attr", name=name, operation="set", value=value)
     return etree.tostring(diff, encoding="unicode")
+
+
+def _is_under_acls(cib: Element) -> bool:
+    """Return True if the editor of a file may lack the right to change <cib>. `cib` is what that user sees."""
+    user = named_user(os.environ.get("CIB_user", ""))
+    return acls_apply_to(cib, user) or (not user.privileged and cib.find("configuration/crm_config") is None)
 
 
 def wait(
@@ -461,7 +473,25 @@ def wait(
     if on_progress is not None:
         on_progress(progress_of(plan, parsed_cib(cib)))
     with paused_collector():
-        return outcome_of(plan, view_of(cib, int(time.time())), seconds, wanted)
+        cluster = view_of(cib, int(time.time()))
+        return _as_far_as_visible(outcome_of(plan, cluster, seconds, wanted), hidden_resources(root, cluster))
+
+
+def hidden_resources(root: Root, cluster: Cluster) -> frozenset[str]:
+    """Return the primitives that may only seem not to run, because ACLs hide their state from this process."""
+    if sees_whole_cib(root, cluster.document.root):
+        return frozenset()
+    return hidden_parts(cluster).resources - {base_name(each.resource_id) for each in cluster.failed}
+
+
+def _as_far_as_visible(outcome: Outcome, hidden: frozenset[str]) -> Outcome:
+    names = sorted(hidden & {*(each.resource for each in outcome.failures), *outcome.stopped})
+    return msgspec.structs.replace(
+        outcome,
+        failures=tuple(each for each in outcome.failures if each.resource not in hidden),
+        stopped=tuple(name for name in outcome.stopped if name not in hidden),
+        notes=(*outcome.notes, *(f"ACLs hide from this user whether {name} runs" for name in names)),
+    )
 
 
 def _await_idle(root: Root, deadline: float, while_busy: Callable[[], None] | None = None) -> bool:

@@ -256,7 +256,9 @@ def commit(
     after = placements_of(cluster)
     placements = [Placement(name, former.get(name, ()), after.get(name, ())) for name in {**former, **after}]
     failures = {failure.text: failure.remedy for failure in outcome.failures}
-    failures = failures or {str(miss): miss.remedy for goal in proposal.goals for miss in _misses(goal, cluster)}
+    hidden = changes.hidden_resources(root, cluster)
+    misses = (miss for goal in proposal.goals for miss in _misses(goal, cluster, hidden))
+    failures = failures or {str(miss): miss.remedy for miss in misses}
     blocked = fence_guard.blocked(each for each in view.primitives(cluster.resources) if not former.get(each.xml_id))
     failures |= {str(error): error.remedy for error in blocked.values() if failures}
     changed = tuple(each for each in placements if each.before != each.after and each.resource not in blocked)
@@ -290,7 +292,7 @@ def _write_into_status(cib: CibSource, value: TransientValue) -> None:
             pairs.delete(pair)
 
 
-def _misses(goal: Goal, cluster: Cluster) -> Iterator[Error]:
+def _misses(goal: Goal, cluster: Cluster, hidden: frozenset[str]) -> Iterator[Error]:
     """Yield an error if the goal is not reached, and before it the failed operations that explain that."""
     where = f" on {goal.node}" if goal.node else ""
     if not goal.resource:
@@ -307,6 +309,7 @@ def _misses(goal: Goal, cluster: Cluster) -> Iterator[Error]:
         and (each.orig_role is Role.PROMOTED or not needs_promotion)
     }
     if goal.state in ("running", "promoted"):
+        present |= hidden
         wrong = [each.xml_id for each in parts if each.xml_id not in present and not view.disabled(each)]
         text = f"not {goal.state}{where}"
     else:

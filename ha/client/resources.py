@@ -414,6 +414,10 @@ def restart(
     nothing = Proposer(root).propose().plan
     editor = Editor(open_cib(root, changes.author()))
     _configured(editor, name)
+    parts = {each.xml_id for each in view.instances(editor.resource(name))}
+    if parts & changes.hidden_resources(root, editor.cluster) and not view.running_nodes(editor.resource(name)):
+        text = f"ACLs hide from this user whether {name} runs, so it cannot be restarted in one step"
+        raise ClientError(Exit.NO_PRIVILEGE, text, f"run: ha resource stop {name}, and then: ha resource start {name}")
     restarting.restart(editor, name, node, lambda: changes.wait(root, nothing, timeout_s=timeout_s), wait=wait)
 
 

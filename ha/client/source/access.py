@@ -36,7 +36,8 @@ def sees_whole_cib(root: Root, cib: etree._Element) -> bool:
     if not cib.attrib:  # a hidden element has lost its attributes
         return False
     # The ACLs may hide the option that enables them.
-    is_enabled = acls_apply_to(cib, user) or (not is_file and restrictions.load(root) is not None)
+    is_hidden = cib.find("configuration/crm_config") is None if is_file else restrictions.load(root) is not None
+    is_enabled = acls_apply_to(cib, user) or is_hidden
     return not is_enabled or whole_cib_readers(cib).include(user.name, user.groups)
 
 
