@@ -11,7 +11,8 @@ from ha.client.forecast.record import NodeLoss
 from ha.client.problems import Problem as Problem
 from ha.client.problems import Unchecked
 
-NodeState = Literal["online", "standby", "maintenance", "pending", "offline", "unclean"]
+NodeState = Literal["online", "standby", "maintenance", "pending", "offline", "unclean", "unknown"]
+"""`unknown` only for a user from whom ACLs hide the state."""
 NodeKind = Literal["cluster", "remote", "guest"]
 ResourceState = Literal["started", "starting", "stopping", "stopped", "failed", "blocked", "unknown"]
 PeerFencing = Literal["pending", "failed", "disabled", "unknown"]
@@ -77,11 +78,13 @@ class ResourceStatus(Struct, frozen=True):
     """The nodes on which its state is not `state`, which is `started` as soon as one instance runs."""
     retry_at_s: int | None = None
     """If its check has failed and no node is left: the Unix time at which the cluster tries to start it again."""
+    hidden: bool = False
+    """ACLs hide its state on at least one node, so `running` may be too low."""
 
     @property
     def is_missing(self) -> bool:
         """True if fewer instances run than should."""
-        return self.running < self.wanted
+        return self.running < self.wanted and not self.hidden
 
 
 class ReplicaStatus(Struct, frozen=True):
@@ -147,6 +150,19 @@ class UnfencedPeer(Struct, frozen=True):
     """Why the last attempt has failed, or why none is made."""
 
 
+class Start(Struct, frozen=True, kw_only=True):
+    """What is known while a node has just started, and its CIB still has the state from before."""
+
+    dc: str
+    has_quorum: bool
+    reported: tuple[str, ...]
+    """The nodes whose entries in the CIB are current."""
+    alive: tuple[str, ...]
+    """The nodes from which packets arrive."""
+    awaited: tuple[str, ...]
+    wait_ms: int
+
+
 class Accepted(Struct, frozen=True):
     """The operator's acceptance of a warning."""
 
@@ -193,6 +209,8 @@ class Status(Struct, frozen=True):
     """What would happen if each online node failed now. Empty for a cluster of one, and if it was not rehearsed."""
     unchecked_items: tuple[Unchecked, ...] = ()
     """What could not be checked, with a code for programs."""
+    quorum_hidden: bool = False
+    """ACLs hide the quorum and the DC, so `quorum` and `dc` say nothing."""
 
     @property
     def accepted_warnings(self) -> tuple[Problem, ...]:
