@@ -14,7 +14,7 @@ from ha.client.problems import Problem
 from ha.client.source.alert_deliveries import Delivery
 from ha.client.source.member_reports import MemberReport
 from ha.client.status.corosync import Corosync
-from ha.client.status.model import Finding
+from ha.client.status.model import Finding, Start
 from ha.crm.msg import State
 from ha.heartbeat.msg import Nodes
 from ha.stonith.msg import FenceEvent, FencingStatus
@@ -42,6 +42,8 @@ class Observations(Struct, frozen=True, kw_only=True):
     has_tie_breaker: bool = False
     is_cib_partial: bool = False
     """ACLs may hide a part of the CIB from the observing user."""
+    start: Start | None = None
+    """Set while the CIB has the state from before this node's start. The shared records are not read then."""
     causes: tuple[Problem, ...] = ()
     """This node's problems that can explain those in the CIB, and are listed before them."""
     other_findings: tuple[Finding, ...] = ()

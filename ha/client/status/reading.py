@@ -47,6 +47,7 @@ from ha.client.status.newcomers import configured_nodes, isolation_problems
 from ha.client.status.node_checks import NO_ANSWER, node_check_findings
 from ha.client.status.observations import Observations
 from ha.client.status.readiness import readiness_of
+from ha.client.status.startup import read_start
 from ha.client.status.verdict import concluded, judge
 from ha.crm.msg import State
 from ha.haresources.msg import GetHolding, Holding
@@ -142,6 +143,11 @@ def _observe(root: Root, cib: bytes, cluster: Cluster) -> Observations:
     fencing = of_stonithd.result() if of_stonithd else None
     faults = _disk_faults(root, reports, asks_cib="cib" not in down)
     disks = disk_problems(faults, _view_of_ccm(root) if faults and "ccm" not in down else None)
+    if "crmd" not in down and (start := read_start(root, cluster, dc, reports, peers, is_partial=is_partial)):
+        return Observations(
+            node=root.node_name() if own is None else own.name, dc=dc, corosync=corosync, is_cib_partial=is_partial,
+            start=start, causes=(*local.worker_problems(root, down), *disks), other_findings=findings,
+        )  # fmt: skip
     drilled = () if is_partial or "attrd" in down else drills.read_findings(root, cluster, reports)
     evidence = None if is_partial else _records(down, partial(read_evidence, root))
     deliveries = partial(alert_deliveries.load, root, MEMBERS_TIMEOUT_MS)
