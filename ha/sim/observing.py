@@ -22,12 +22,13 @@ from ha.client.status.corosync import Corosync
 from ha.client.status.disks import disk_problems, faults_of
 from ha.client.status.members import online_members
 from ha.client.status.observations import Observations
+from ha.client.status.startup import start_of
 from ha.corosync.core.membership.operators import voting
 from ha.crm.core.member.node_reports import DISKS, Answer, report_of
 from ha.crm.msg import GetState, State
 from ha.heartbeat.msg import GetNodes, Nodes
 from ha.lib.machine import Client, Local, Message
-from ha.lrm.msg import Account, GetAccount
+from ha.lrm.msg import Account, Activities, GetAccount, GetActivities
 from ha.pe.model.cluster import Cluster
 from ha.rmd.msg import GetWorkers, Workers
 from ha.sim import stack
@@ -67,6 +68,14 @@ def observe(world: World, node: Node, members: list[str]) -> Observations:
         corosync=Corosync(_ask(node, "ccm", GetRing(), RingStatus), view) if _is_on_corosync(world) else None,
         has_tie_breaker=bool(world.options.get("tie_breaker")),
     )
+
+
+def with_start(node: Node, cluster: Cluster, observed: Observations) -> Observations:
+    """Add what `ha.client.status.startup.read_start` would return."""
+    state = observed.dc or _ask(node, "crmd", GetState(request_id=""), State)
+    start = start_of(cluster, state, _ask(node, "heartbeat", GetNodes(), Nodes))
+    activities = _ask(node, "lrmd", GetActivities(), Activities) if start else None
+    return observed if activities is not None and activities.resources else replace(observed, start=start)
 
 
 def with_forecast(world: World, node: Node, cluster: Cluster, observed: Observations) -> Observations:

@@ -26,7 +26,7 @@ from ha.sim.adapters.cib import segments
 from ha.sim.agenda import MS
 from ha.sim.cluster import QUIET_MS
 from ha.sim.node import Node
-from ha.sim.observing import observe, with_forecast
+from ha.sim.observing import observe, with_forecast, with_start
 from ha.sim.truth import Truth
 from ha.sim.world import Violation, World
 
@@ -73,7 +73,7 @@ class Verdicts:
         """Return what `ha status` shows on this node now. `with_losses` adds the DC's forecast, which is expensive."""
         now_us = self._world.agenda.now_us
         cluster = view_of(_cib_of(node), (node.clock.instant(now_us) + node.clock.wall_offset_ms(now_us)) // 1000)
-        observed = observe(self._world, node, online_members(cluster))
+        observed = with_start(node, cluster, observe(self._world, node, online_members(cluster)))
         return self.judge(cluster, with_forecast(self._world, node, cluster, observed) if with_losses else observed)
 
     def _compare(self, names: Sequence[str], *, is_converged: bool) -> None:

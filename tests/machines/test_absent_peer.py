@@ -33,6 +33,16 @@ def cut_power_and_start_n1(cluster):
     cluster["n1"].await_boot()
 
 
+def problems_while_nothing_runs(cluster, name):
+    """Return the problems, and assert that the status does not show the state from before the power cut."""
+    done = cluster[name].run("ha status --check --output-as json", check=False)
+    status = json.loads(done.stdout or "{}")
+    assert done.returncode != 0
+    if not any(each["code"] == "worker-down" and "crmd" in each["subjects"] for each in status.get("problems", ())):
+        assert [each["id"] for each in status.get("resources", ()) if each["running"]] == []
+    return " ".join(each["text"] for each in status.get("problems", ()))
+
+
 def problems(cluster, name):
     status = cluster[name].run("ha status --output-as json", check=False).stdout
     return " ".join(f"{each['text']}; {each['remedy']}" for each in json.loads(status or "{}").get("problems", ()))
@@ -49,11 +59,12 @@ def test_the_node_waits_by_default_and_with_the_option_fences_its_peer_and_saves
             cluster.run("n2", "systemctl stop heartbeat")
         cut_power_and_start_n1(cluster)
         waiting = "waits for n2, which may have gone on"
-        wait_until(lambda: waiting in problems(cluster, "n1"), TIMEOUT_S, every=1, what="n1 waits")
+        wait_until(lambda: waiting in problems_while_nothing_runs(cluster, "n1"), TIMEOUT_S, every=1, what="n1 waits")
         assert "go-on-without n2" in problems(cluster, "n1") and "fence-absent-peer=true" in problems(cluster, "n1")
         assert not cluster.hosts_of(services.CLONED)
         n2.power_on()
         cluster.settle()
+        assert "the whole cluster went down; recovered after an outage of at most" in cluster.run("n1", "ha timeline")
 
         assert "ha option set fence-absent-peer=true" in cluster.run("n1", "ha config check")
         cluster.run("n1", "ha option set fence-absent-peer=true")

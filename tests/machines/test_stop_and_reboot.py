@@ -202,6 +202,7 @@ def test_all_nodes_reboot(shared, layer):
         with cluster.disturbing(*cluster.nodes):
             list(pool.map(lambda name: cluster[name].reboot(), cluster.nodes))
         cluster.run_on_all(f"rm {drop_in} && systemctl daemon-reload")
+        assert "went down" not in cluster.run("n1", "ha timeline"), "a clean reboot is no power cut"
 
 
 def test_a_node_stops_while_it_probes_a_stopped_service(shared):

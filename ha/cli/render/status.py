@@ -86,7 +86,13 @@ def _summary(status: Status) -> Iterator[Part]:
     online = sum(node.state in _UP for node in status.nodes)
     layer = " on corosync" if status.cluster_layer == "corosync" else ""
     yield Styled(f"Cluster {status.cluster}{layer}:" if status.cluster else f"Cluster{layer}:", "bold")
-    yield f"{online} of {len(status.nodes)} {'node' if len(status.nodes) == 1 else 'nodes'} online,"
+    if any(node.state == "unknown" for node in status.nodes) or (status.quorum_hidden and not status.nodes):
+        yield "state of nodes hidden,"
+    else:
+        yield f"{online} of {len(status.nodes)} {'node' if len(status.nodes) == 1 else 'nodes'} online,"
+    if status.quorum_hidden:
+        yield "quorum and DC hidden"
+        return
     if status.mode == "haresources":
         yield "without a CRM (haresources)"
         return
@@ -151,7 +157,8 @@ def _node_row(node: NodeStatus) -> Sequence[Part]:
 
 def _resources(status: Status, screen: Screen, full: bool) -> Iterator[str]:
     if not status.resources:
-        yield from screen.text("No resources are configured.")
+        is_partial = any(each.code == "cib-partial" for each in status.unchecked_items)
+        yield from screen.text("No resources are visible." if is_partial else "No resources are configured.")
         return
     shown = configured = tuple(each for each in status.resources if full or not each.implicit)
     if not full and len(shown) > MAX_RESOURCES:
@@ -175,6 +182,8 @@ def _state(resource: ResourceStatus) -> Styled:
         text += f" ({resource.running} of {resource.wanted})"
     elif not resource.wanted and resource.state == "stopped":
         text += " (disabled)"
+    elif resource.hidden:
+        text += " (hidden)"
     if not resource.managed:
         text += ", unmanaged"
     if resource.is_missing or resource.state == "blocked":

@@ -111,6 +111,12 @@ def is_cib_current(answers: dict[str, Message | None]) -> bool:
     return state is not None and bool(state.dc) and all(worker in answers for worker in ("heartbeat", "ccm", "cib"))
 
 
+def is_starting(answers: dict[str, Message | None]) -> bool:
+    """Return True if this node's crmd has just started, and has not found a DC yet."""
+    state = _of(answers, "crmd", State)
+    return state is not None and state.startup is not None
+
+
 def _of(answers: dict[str, Message | None], worker: str, kind: type[M]) -> M | None:
     """Return the worker's answer, or None if there is none or it has another type, as from another release."""
     answer = answers.get(worker)

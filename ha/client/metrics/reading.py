@@ -15,6 +15,7 @@ from ha.client.metrics import cluster_families, failover_families, node_families
 from ha.client.metrics.family import Family, single_value
 from ha.client.source.cluster_layer import is_corosync, read_ring
 from ha.client.source.log_lines import own_logs
+from ha.client.status import startup
 from ha.client.status.reading import read_status, status_of_view
 from ha.ipc.links import WITHOUT_CRM
 from ha.lib.directives import ConfigError
@@ -64,13 +65,17 @@ def read_metrics(root: Root, *, keep_stale: bool = False) -> Metrics:
         sources["corosync"] = ring is not None and not ring.unavailable
     node = node_families.families_of(answers, sources, ring=ring)
     is_current = cluster is not None and node_families.is_cib_current(answers)
+    stored = list(cluster_families.families_of(cluster)) if cluster is not None and (is_current or keep_stale) else []
+    judged: list[Family] = []
+    if cib is not None and cluster is not None and (is_current or node_families.is_starting(answers)):
+        status = status_of_view(root, cib, cluster)
+        if any(each.code == startup.CODE for each in status.problems):
+            is_current, judged = False, list(status_families.verdict_families(status))
+        elif is_current:
+            judged = list(status_families.families_of(status))
     help = "Whether this node knows the current state of nodes and resources."
-    state = [single_value("ha_cluster_state_current", help, is_current)]
-    if cluster is not None and (is_current or keep_stale):
-        state += cluster_families.families_of(cluster)
-    if cib is not None and cluster is not None and is_current:
-        state += status_families.families_of(status_of_view(root, cib, cluster))
-    return Metrics((build, *node, *(recovery or ()), *state), tuple(warnings))
+    state = [single_value("ha_cluster_state_current", help, is_current), *(stored if is_current or keep_stale else ())]
+    return Metrics((build, *node, *(recovery or ()), *state, *judged), tuple(warnings))
 
 
 def _pair_metrics(root: Root, build: Family) -> Metrics:

@@ -8,6 +8,7 @@ model        the records
 reading      asks the workers, and returns the status
 observations their answers, as values
 verdict      the status and its verdict, as a pure function of the CIB and the observations
+startup      a node that has just started, while its CIB has the state from before
 scheduling   what the scheduler has left to do, and what it cannot do
 fenceability whether every node can be fenced
 monitors     whether the monitors really run
@@ -23,6 +24,7 @@ losses       what the loss of each node would do, from the forecast
 disks        disks that cannot be written, and what that costs the cluster
 actions      the actions that take long
 from_cib     the part that follows from the CIB alone, made of `cluster`, `nodes` and `resources`
+hidden       what ACLs hide from the user
 instances    how many instances of a clone should run
 absent_peer  one of two nodes that waits for the other, and a newer configuration that was discarded
 survivor     one of two nodes whose lost peer is not fenced yet

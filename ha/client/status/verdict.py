@@ -23,16 +23,20 @@ from collections.abc import Iterable, Iterator, Sequence
 from msgspec.structs import replace
 
 from ha.cib.language.acceptances import Acceptance, acceptances_in
+from ha.cib.language.node_names import node_key
 from ha.cib.model.version import version_of
 from ha.client.problems import Check, Problem, Unchecked, distinct, not_checked, numbered, warning
-from ha.client.status import local
+from ha.client.source.hidden_parts import hidden_parts
+from ha.client.status import local, startup
 from ha.client.status.accepted import set_aside
 from ha.client.status.actions import slow_actions, slow_stop_problems
+from ha.client.status.corosync import membership_problems
 from ha.client.status.fenceability import fencing_findings
 from ha.client.status.from_cib import status_of
+from ha.client.status.hidden import hidden_findings, without_hidden
 from ha.client.status.losses import LossCheck
 from ha.client.status.members import member_findings
-from ha.client.status.model import Finding, Restarting, Status, Verdict
+from ha.client.status.model import Finding, Restarting, Start, Status, Verdict
 from ha.client.status.monitors import monitor_findings
 from ha.client.status.observations import Observations
 from ha.client.status.own_standby import with_own_standbys
@@ -63,16 +67,20 @@ def judge(cluster: Cluster, observed: Observations) -> Status:
         cluster, observed.fences, observed.corosync, has_tie_breaker=observed.has_tie_breaker, dc=observed.dc,
         missing_proof=observed.fencing.missing_proof if observed.fencing else None, node=observed.node or "",
     )  # fmt: skip
+    acceptances = acceptances_in(cluster.options.others(), cluster.now).values()
+    if observed.start is not None:
+        return _of_start(status, observed.start, observed, acceptances)
     status = _with_observations(status, observed)
+    hidden = hidden_parts(cluster) if observed.is_cib_partial else None
+    status = status if hidden is None else without_hidden(status, hidden)
     found: list[Finding] = [*observed.causes, *stall_problems(observed), *_dc_findings(status, observed)]
     workers = [] if observed.is_cib_partial else list(_of_check("workers", member_findings(cluster, observed)))
     fencing = [] if observed.is_cib_partial else list(_of_check("fencing", fencing_findings(cluster, observed)))
     found += (*workers, *status.problems, *fencing)
-    acceptances = acceptances_in(cluster.options.others(), cluster.now).values()
     readiness = list(_of_check("readiness", readiness_findings(cluster, observed)))
     losses = LossCheck(cluster, observed)
-    if observed.is_cib_partial:
-        found.append(PARTIAL)
+    if hidden is not None:
+        found += (*hidden_findings(status, hidden), PARTIAL)
     else:
         status = replace(status, actions=slow_actions(observed))
         found += slow_stop_problems(cluster, status.actions)
@@ -92,6 +100,22 @@ def judge(cluster: Cluster, observed: Observations) -> Status:
     sees_all = observed.node is not None and not observed.is_cib_partial
     is_complete = outlook.is_known and not any(isinstance(each, Unchecked) for each in (*workers, *fencing, *readiness))
     return replace(status, readiness=readiness_of(status, is_complete=is_complete, sees_all=sees_all))
+
+
+def _of_start(stored: Status, start: Start, observed: Observations, acceptances: Iterable[Acceptance]) -> Status:
+    """Return the status of a node that has just started. The stored CIB may name it as the DC, which it is not."""
+    node, corosync = observed.node or "", observed.corosync
+    status = startup.while_starting(stored, start, node)
+    engines = () if start.dc == node_key(node) else local.DC_WORKERS
+    causes = (each for each in observed.causes if each.code != "worker-down" or each.subjects[-1] not in engines)
+    is_expected = bool(start.awaited) and not (corosync and corosync.ring and corosync.ring.unavailable)
+    membership = () if corosync is None or is_expected else membership_problems(node, corosync)
+    found = (
+        *causes, *membership, *stall_problems(observed), *status.problems, *observed.other_findings, startup.UNCHECKED,
+    )  # fmt: skip
+    status = concluded(status, found, acceptances)
+    present = tuple(each for each in status.accepted if each.problem is not None)
+    return replace(status, accepted=present, readiness="not-ready")
 
 
 def concluded(status: Status, findings: Sequence[Finding], acceptances: Iterable[Acceptance] = ()) -> Status:
