@@ -31,6 +31,7 @@ from ha.client.status import local, startup
 from ha.client.status.accepted import set_aside
 from ha.client.status.actions import slow_actions, slow_stop_problems
 from ha.client.status.corosync import membership_problems
+from ha.client.status.drills import EXCUSED
 from ha.client.status.fenceability import fencing_findings
 from ha.client.status.from_cib import status_of
 from ha.client.status.hidden import hidden_findings, without_hidden
@@ -98,7 +99,8 @@ def judge(cluster: Cluster, observed: Observations) -> Status:
     if observed.is_cib_partial:  # another acceptance may name a hidden resource, whose warning only seems absent
         status = replace(status, accepted=tuple(each for each in status.accepted if each.problem is not None))
     sees_all = observed.node is not None and not observed.is_cib_partial
-    is_complete = outlook.is_known and not any(isinstance(each, Unchecked) for each in (*workers, *fencing, *readiness))
+    gaps = [each for each in (*workers, *fencing, *readiness) if isinstance(each, Unchecked) and each.code != EXCUSED]
+    is_complete = outlook.is_known and not gaps
     return replace(status, readiness=readiness_of(status, is_complete=is_complete, sees_all=sees_all))
 
 

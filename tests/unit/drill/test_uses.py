@@ -12,7 +12,7 @@ import time
 import msgspec
 import pytest
 
-from ha.drill import node, ports, settings, uses
+from ha.drill import node, ports, processes, settings, uses
 from ha.drill.file_systems import FileSystems
 from ha.drill.holdings import read_holdings
 from ha.drill.keys import Keys, read_keys
@@ -31,6 +31,7 @@ SERVER = "import socket, sys\nserver = socket.create_server(('127.0.0.1', 0))\np
 def test_a_service_shows_the_files_that_it_needs_and_no_other_argument(tmp_path, monkeypatch):
     monkeypatch.setattr(uses, "_VOLATILE", ())  # the test's folder is one of them
     monkeypatch.setattr(uses, "_DATA", ())
+    monkeypatch.setattr(processes, "_RUNNER", "no runner")  # a test that calls an agent gives pytest that title
     name, now_s = f"app{os.getpid()}", time.time()
     for file, age_s in {"app.py": 900, "app.conf": 900, "made.conf": 300, "app.log": 900, "data": -900}.items():
         (tmp_path / file).write_text(SERVER)

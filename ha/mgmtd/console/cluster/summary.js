@@ -63,7 +63,8 @@ export function uncheckedCard({ unchecked }) {
     h("ul", null, unchecked.map((text) => h("li", null, prose(text)))));
 }
 
-function actionText({ operation, resource, node, age_ms: age, timeout_ms: timeout }) {
+function actionText({ operation, resource, node, age_ms: age, timeout_ms: timeout, is_queued: isQueued }) {
+  if (isQueued) return `${operation} of ${resource} on ${node} has waited for its turn for ${Math.floor(age / 1000)} s`;
   return `${operation} of ${resource} on ${node} has run for ${Math.floor(age / 1000)} s (timeout ${timeout / 1000} s)`;
 }
 

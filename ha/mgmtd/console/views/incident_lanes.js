@@ -7,6 +7,7 @@ import { count } from "../format.js";
 const EVENTS = {
   worker: ["warning", "worker"],
   "power-status": ["info", "power status", "power"],
+  restarted: ["error", "restarted"],
   silent: ["error", "node silent"],
   disconnected: ["error", "connection lost"],
   connected: ["ok", "connected"],

@@ -16,7 +16,7 @@ const OUTCOMES = {
   unknown: ["neutral", "outcome unknown", "unknown"],
 };
 const MAX_TITLE_CHARACTERS = 160;
-const QUALIFIERS = { estimated: "about ", "at-least": "at least " };
+const QUALIFIERS = { estimated: "about ", "at-least": "at least ", "at-most": "at most " };
 
 export function mount(container, { params: [number], signal }) {
   const body = h("div", { class: "stack" });
