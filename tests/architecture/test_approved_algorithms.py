@@ -39,6 +39,7 @@ WITH_OWN_OPENSSL = {
     "ha/mgmtd/security/certificates.py",
     "ha/mgmtd/security/tls.py",
     "ha/admin/node_copy/reading.py",
+    "ha/drill/settings.py",
 }
 COMMANDS = re.compile(r"\b(md5sum|sha1sum|b2sum|openssl +(md5|sha1)|-t +ed25519|hash\(.(md5|sha1).\))(?!\w)")
 SCRIPTS = ("resource.d", "supervisor.d", "init/ansible", "docs/examples")
