@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import os
 import time
+from collections import ChainMap
 from collections.abc import Mapping
 from typing import BinaryIO
 
@@ -42,6 +43,7 @@ from ha.drill.units import SystemdError, Unit, read_units
 from ha.drill.uses import Service, read_uses
 from ha.lib.masking import secrets_in
 from ha.lrm.model.units import unit_name
+from ha.lrm.msg import Resource
 from ha.root import Root
 from ha.runner import secrets
 from ha.runner.places import agent_environment
@@ -63,7 +65,7 @@ class Examination:
     def __init__(
         self, root: Root, plan: Plan, starts: Mapping[str, int], spans: Mapping[str, Span] | None = None
     ) -> None:
-        self._root, self._plan, self._starts, self._spans = root, plan, starts, spans or {}
+        self._root, self._plan, self._starts, self._spans = root, plan, starts, dict(spans or {})
         self._deadline = time.monotonic() + plan.limit_ms / 1000
         self._environment = agent_environment(root, root.node_name())
         self._agents = CachedAgentFiles(root, METADATA_TIMEOUT_S, trusts_cache=True)
@@ -118,11 +120,14 @@ class Examination:
         )
 
     def _starts_of(self, subject: Subject) -> Starts:
-        return starts_of((subject.resource.id, *subject.creators), self._starts, self._spans)
+        names = (subject.resource.id, *subject.creators)
+        of_units = {name: span for name in names if name in self._units and (span := self._units[name].start)}
+        return starts_of(names, self._starts, ChainMap(of_units, self._spans))
 
     def _installations(self) -> dict[str, Facts]:
         """Return whether each subject's agent or unit is there, and whether the system starts it."""
-        names = {each.resource.id: name for each in self._plan.subjects if (name := _unit_of(each))}
+        agents = (agent for each in self._plan.subjects for agent in (each.resource, *each.creator_agents))
+        names = {each.id: name for each in agents if (name := _unit_of(each))}
         failure = ""
         try:
             units = read_units(self._root, sorted(set(names.values())), self._environment)
@@ -247,10 +252,10 @@ def _with_unchecked(facts: Facts, code: str, text: str) -> Facts:
     return replace(facts, unchecked=(*facts.unchecked, text), unchecked_codes=(*facts.unchecked_codes, code))
 
 
-def _unit_of(subject: Subject) -> str:
-    """Return the name of the unit that the subject may be, or "". A template is not a unit."""
+def _unit_of(resource: Resource) -> str:
+    """Return the name of the unit that the resource may be, or "". A template is not a unit."""
     try:
-        name = unit_name(subject.resource.agent_type) if subject.resource.agent_class in ("systemd", "service") else ""
+        name = unit_name(resource.agent_type) if resource.agent_class in ("systemd", "service") else ""
     except ValueError:
         return ""
     return "" if "@." in name else name

@@ -45,6 +45,8 @@ class Subject(Struct, frozen=True, omit_defaults=True):
     """The predecessors that may create files when they start."""
     may_run_unsealed: bool = False
     """validate-all is called even if the node cannot isolate it. Release 0.4.0 leaves it out then."""
+    creator_agents: tuple[Resource, ...] = ()
+    """Those of `creators` that may be units."""
     wants_use: bool = False
     """The resource runs on this node, and has a standby."""
     own_mount: str = ""

@@ -33,10 +33,11 @@ _SOFTWARE_TYPES = ("bridge", "vlan", "bond", "vxlan", "macvlan", "ipvlan", "open
 
 def read_node(root: Root, keys: Keys | None) -> NodeFacts:
     memory = proc.parse_status(proc.read(proc.PROC / "meminfo"))
+    total, available, swap = (int(memory[name].split()[0]) for name in ("MemTotal", "MemAvailable", "SwapFree"))
     facts = NodeFacts(
         host_name=proc.as_text(socket.gethostname()),
         clock_s=int(time.time()),
-        available_kib=sum(int(memory[name].split()[0]) for name in ("MemAvailable", "SwapFree")),
+        available_kib=min(total, available) + swap,
         interfaces=_interfaces(),
     )
     if keys is None:

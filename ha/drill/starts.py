@@ -13,10 +13,10 @@ from typing import NamedTuple, TypeAlias
 Span: TypeAlias = tuple[int, int]
 """The beginning and the end of a start."""
 
-AFTER_MS = 2_000
+AFTER_MS = 1_000
 """A service may still prepare its files when its start has been reported as done."""
-UNKNOWN_START_MS = 60_000
-"""How long the start is taken to have lasted if the cluster has found the service running."""
+UNKNOWN_START_MS = 5_000
+"""How long an agent's start is taken to have lasted if the cluster has found the service running."""
 
 
 class Starts(NamedTuple):

@@ -8,16 +8,20 @@ import os
 import pwd
 import re
 import subprocess
+import time
 from collections.abc import Callable, Collection, Mapping
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from ha.drill.model import is_below
+from ha.drill.starts import Span
 from ha.lrm.io.systemd.files import ADDRESS_VARIABLE, bus_address
 from ha.root import Root
 
 TIMEOUT_S = 30
+FILE_CLOCK_LAG_MS = 20
+"""The time stamps of files lag behind the clock, and systemd notes a start after its fork."""
 _OWN_VIEW = ("RootDirectory", "RootImage", "BindPaths", "BindReadOnlyPaths")
 """With these settings, the unit's programs see other files than the node does."""
 _MADE_FOLDERS = ("RuntimeDirectory", "StateDirectory", "CacheDirectory", "LogsDirectory", "ConfigurationDirectory")
@@ -25,10 +29,11 @@ _MADE_FOLDERS = ("RuntimeDirectory", "StateDirectory", "CacheDirectory", "LogsDi
 _REQUIREMENTS = ("Requires", "Requisite", "BindsTo")
 _GENERATED = ("/run/systemd/system", "/run/systemd/transient", "/run/systemd/generator", "/run/systemd/generator.late")
 """The folders of the files that systemd and lrmd write."""
+_START_TIMES = ("InactiveExitTimestampMonotonic", "ActiveEnterTimestampMonotonic")
 _PROPERTIES = ",".join((
     "Id", "LoadState", "ExecStartPre", "ExecStart", "EnvironmentFiles", "WorkingDirectory", "DynamicUser", "User",
     "Group", "SupplementaryGroups", "FragmentPath", "SourcePath", "DropInPaths", "Wants", *_REQUIREMENTS, *_OWN_VIEW,
-    *_MADE_FOLDERS,
+    *_MADE_FOLDERS, *_START_TIMES,
 ))  # fmt: skip
 _NEEDED = re.compile(
     r"(ExecStart(?:Pre)?)=\{ path=(.+?) ; .* ignore_errors=no .*|(EnvironmentFile)s=(.+) \(ignore_errors=no\)"
@@ -60,6 +65,8 @@ class Unit(Struct, frozen=True):
     mount_units: tuple[str, ...] = ()
     unusable: dict[str, str] = {}
     """The LoadState of each of `required` that cannot be started."""
+    start: Span | None = None
+    """Its latest start, whoever has requested it."""
 
     def unknown_accounts(self) -> tuple[str, ...]:
         """Return the unit's users and groups that this node lacks, such as "the user shop"."""
@@ -104,6 +111,7 @@ def unit_from(properties: str) -> Unit:
     lines = properties.splitlines()
     values = dict(line.partition("=")[::2] for line in lines)
     unit = _with_files_and_requirements(Unit(values.get("LoadState", ""), name=values.get("Id", "")), values)
+    unit = replace(unit, start=_latest_start(values))
     if any(map(values.get, _OWN_VIEW)):
         return unit
     found = filter(None, map(_NEEDED.fullmatch, lines))
@@ -119,6 +127,12 @@ def unit_from(properties: str) -> Unit:
         return unit
     groups = f"{values.get('Group', '')} {values.get('SupplementaryGroups', '')}"
     return replace(unit, users=tuple(values.get("User", "").split()), groups=tuple(groups.split()))
+
+
+def _latest_start(values: Mapping[str, str]) -> Span | None:
+    began_ms, ended_ms = (int(values.get(name) or 0) // 1000 for name in _START_TIMES)
+    boot_ms = int((time.time() - time.monotonic()) * 1000)
+    return (boot_ms + began_ms - FILE_CLOCK_LAG_MS, boot_ms + ended_ms) if 0 < began_ms <= ended_ms else None
 
 
 def _with_files_and_requirements(unit: Unit, values: Mapping[str, str]) -> Unit:

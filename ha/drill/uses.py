@@ -8,6 +8,7 @@ with that name exists, so it is no secret.
 from __future__ import annotations
 
 import contextlib
+import glob
 import grp
 import os
 import pwd
@@ -125,7 +126,8 @@ class _Search:
         self._programs = self._files(programs)
         self._arguments = list(dict.fromkeys(x for words, folder in commands for x in _paths_in(words[1:], folder)))
         self._inputs = [each for each in self._files(self._arguments) if self._is_input(each)]
-        self.own_files = [*self._programs, *self._inputs, *self._files(self._unit.files)]
+        modules = self._files(each for words, folder in commands for each in _python_modules(words, folder))
+        self.own_files = [*self._programs, *self._inputs, *modules, *self._files(self._unit.files)]
         """The files whose packages are the service's."""
 
     def completed(self, use: Use, owners: Mapping[str, str], marked: Mapping[str, list[str]], gap: str) -> Use:
@@ -255,6 +257,14 @@ def _paths_in(arguments: Iterable[str], folder: str) -> Iterator[str]:
     for word in (part for each in arguments for part in _SEPARATORS.split(each)):
         if word.startswith("/") or (folder != "/" and re.fullmatch(r"[\w./-]*\w[./]\w[\w./-]*", word)):
             yield os.path.normpath(os.path.join(folder, word))
+
+
+def _python_modules(words: Sequence[str], folder: str) -> Iterator[str]:
+    """Yield where `python -m NAME` may find its application, which the command line does not name as a file."""
+    if "-m" in words[:-1] and os.path.basename(words[0]).startswith("python"):
+        name = words[words.index("-m") + 1].partition(".")[0]
+        for top in (folder, *glob.glob("/usr/lib*/python3*/*-packages")):
+            yield from (os.path.join(top, name) + ending for ending in (".py", "/__init__.py"))
 
 
 def _ids_below(mount: str) -> set[tuple[int, int]]:

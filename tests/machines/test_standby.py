@@ -41,9 +41,9 @@ while True:
     print("a client has connected", flush=True)
 """
 FILES = {
-    "/root/shop/usr/lib/shop/shop.py": SERVER,
-    "/root/shop/usr/lib/systemd/system/shop.service": "[Service]\nUser=shop\nEnvironmentFile=/etc/shop-generated\n"
-    "ExecStart=/usr/bin/python3 /usr/lib/shop/shop.py 8000\n",
+    "/root/shop/usr/lib/python3/dist-packages/shop.py": SERVER,
+    "/etc/systemd/system/shop.service": "[Service]\nUser=shop\nEnvironmentFile=/etc/shop-generated\n"
+    "ExecStart=/usr/bin/python3 -m shop 8000\n",
     "/etc/systemd/system/prepare.service": "[Service]\nType=oneshot\nRemainAfterExit=yes\n"
     "ExecStart=sh -c 'echo A=1 >/etc/shop-generated'\n",
     "/etc/systemd/system/reports.service": "[Unit]\nRequiresMountsFor=/srv/reports\nRequires=helper.service\n"
@@ -72,7 +72,7 @@ server {{
 """
 PACKAGE = """mkdir -p shop/DEBIAN && printf 'Package: shop\\nVersion: {}\\nArchitecture: all\\nMaintainer: lab
 Description: shop\\n' >shop/DEBIAN/control && dpkg-deb --build shop >/dev/null && dpkg --install shop.deb"""
-SMALL_MEMORY = "printf 'MemAvailable: 30000 kB\\nSwapFree: 0 kB\\n' >meminfo && mount --bind meminfo /proc/meminfo"
+SMALL_MEMORY = "sed -E 's/[0-9]+ kB/15000 kB/' /proc/meminfo >meminfo && mount --bind meminfo /proc/meminfo"
 SITE_FILE = "/etc/nginx/conf.d/shop.conf"
 FAULTS = {
     "account-differs:shop,n2": ("usermod --uid 901 shop", "usermod --uid 900 shop"),
@@ -138,6 +138,8 @@ def test_the_faults_of_a_standby_are_named_until_their_repair():
         cluster["n1"].write("/root/cluster.yaml", CONFIGURATION)
         cluster.run("n1", "ha apply cluster.yaml --yes && crm_resource --wait")
         assert drill(cluster) == {}
+        # Like an adoption, a refresh leaves the cluster without the times of the starts.
+        cluster.run("n1", "crm_resource --refresh --resource web && crm_resource --wait")
 
         cluster.run("n2", " && ".join((*(plant for plant, _ in FAULTS.values()), "systemctl daemon-reload")))
         cluster.run("n2", "until ss --listening --tcp --numeric | grep -q :8000; do sleep 0.1; done")

@@ -125,19 +125,22 @@ def _task(instances: list[Resource], before: list[list[Resource]], nodes: list[N
         site = _site(part, before, preflight, node, is_running=node in roles)
         sites[node.name] = replace(site, matters_at_boot=matters_at_boot(part, node.name, names))
     return Task(
-        name, definition_of(part), _with_reference(sites), omitted, not exemption, validates_a_device(part), mistake,
+        name, definition_of(part), _with_reference(sites, before), omitted, not exemption, validates_a_device(part), mistake,
         validates_an_interface(part),
     )  # fmt: skip
 
 
-def _with_reference(sites: dict[str, Site]) -> dict[str, Site]:
+def _with_reference(sites: dict[str, Site], before: list[list[Resource]]) -> dict[str, Site]:
     """Have the first node report what the resource uses, and what the standbys' missing predecessors have written."""
     standbys = [each for each in sites.values() if not each.is_running]
     if not standbys or len(standbys) == len(sites):
         return sites
     node, site = next(iter(sites.items()))
     creators = tuple(dict.fromkeys(name for each in standbys for name in each.supplies.creators))
-    return sites | {node: replace(site, subject=replace(site.subject, wants_use=True, creators=creators))}
+    agents = (agent_of(each[0]) for each in before if each[0].xml_id in creators)
+    units = tuple(each for each in agents if each.agent_class in ("systemd", "service"))
+    subject = replace(site.subject, wants_use=True, creators=creators, creator_agents=units)
+    return sites | {node: replace(site, subject=subject)}
 
 
 def _why_omitted(node: Node) -> str:

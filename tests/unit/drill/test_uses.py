@@ -97,8 +97,8 @@ def test_where_the_configuration_is_sought():
 
 def test_a_start_that_the_cluster_has_not_seen_is_estimated_from_the_process():
     starts = starts_of(["app", "prepare"], {"app": 500_000}, {"app": (500_000, 501_000)})
-    assert [starts.covers(each) for each in (499_999, 500_000, 503_000, 503_001)] == [False, True, True, False]
-    assert starts.with_process(500_100).covers(450_000) and not starts.with_process(500_100).covers(400_000)
+    assert [starts.covers(each) for each in (499_999, 500_000, 502_000, 502_001)] == [False, True, True, False]
+    assert starts.with_process(500_100).covers(496_000) and not starts.with_process(500_100).covers(490_000)
 
 
 def test_the_files_and_requirements_of_a_unit():
