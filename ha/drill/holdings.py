@@ -89,7 +89,7 @@ def _held(path: str, use: Use, keys: Keys | None, words: re.Pattern[str] | None)
     content, digest = head_of(path), ""
     if keys is not None and path in use.settings:
         # Two builds of one archive differ in their time stamps, and hardly in their sizes.
-        meaning = settings.meaning(content, words) if settings.is_text(content) else f"{status.st_size} bytes"
+        meaning = settings.meaning(content, path, words) if settings.is_text(content) else f"{status.st_size} bytes"
         digest = keys.digest(f"{path}\0{meaning}".encode())
     is_closed = path not in use.read_by_root and _is_closed(path, status, use.user)
     return HeldFile(digest, is_closed, settings.expiry_s(content))

@@ -24,6 +24,7 @@ from ha.drill.model import (
     UNIT_UNREADABLE,
     Control,
     Facts,
+    Holdings,
     NodeFacts,
     Outcome,
     Plan,
@@ -114,10 +115,25 @@ class Examination:
         return replace(
             report,
             facts={x: replace(each, use=uses.get(x), fstab_line=lines.get(x, 0)) for x, each in report.facts.items()},
-            holdings=read_holdings(plan, keys, self._file_systems, packages),
+            holdings=self._with_rivals(read_holdings(plan, keys, self._file_systems, packages)),
             answered_knocks=knock(plan.knocks),
             node=read_node(self._root, keys) if plan.wants_node else None,
         )
+
+    def _with_rivals(self, holdings: Mapping[str, Holdings]) -> dict[str, Holdings]:
+        names = {name for use in self._plan.uses.values() for name in use.rival_units}
+        try:
+            units = read_units(self._root, sorted(filter(self._command_to_disable, names)), self._environment)
+        except SystemdError as error:
+            return {key: replace(each, gap=str(error)) for key, each in holdings.items()}
+        stopped = {name for name, unit in units.items() if unit.is_stopped and unit.load_state == "loaded"}
+        return {
+            key: replace(each, enabled_rivals=tuple(x for x in self._plan.uses[key].rival_units if x in stopped))
+            for key, each in holdings.items()
+        }
+
+    def _command_to_disable(self, unit: str) -> str:
+        return self._agents.command_to_disable(Agent("systemd", "", unit)) if unit else ""
 
     def _starts_of(self, subject: Subject) -> Starts:
         names = (subject.resource.id, *subject.creators)
@@ -148,7 +164,7 @@ class Examination:
                 return Facts(unit_state=unit.load_state)
             return Facts(
                 unknown_accounts=unit.unknown_accounts(),
-                command_to_disable=self._agents.command_to_disable(agent),
+                command_to_disable=self._agents.command_to_disable(agent) or self._command_to_disable(unit.parent),
                 unusable_units=unit.unusable,
                 mount_units=unit.mount_units,
                 unit_files=tuple(each for each in unit.files if is_below(each, ("/etc", "/run"))),

@@ -83,6 +83,8 @@ class Use(Struct, frozen=True, omit_defaults=True):
     read_by_root: tuple[str, ...] = ()
     """The files that systemd reads for it."""
     packages: tuple[str, ...] = ()
+    rival_units: tuple[str, ...] = ()
+    """For an OCF resource: the units by which systemd might start the same program."""
     listeners: tuple[Listener, ...] = ()
     neighbours: tuple[Listener, ...] = ()
     """The sockets of other programs on the same ports, which evidently do not disturb it."""
@@ -93,7 +95,7 @@ class Use(Struct, frozen=True, omit_defaults=True):
 
 class HeldFile(Struct, frozen=True, omit_defaults=True):
     digest: str = ""
-    """For one of `Use.settings`. Comments, spacing, and the nodes' own names and addresses do not count."""
+    """For one of `Use.settings`. Comment lines, spacing, and the nodes' own names and addresses do not count."""
     is_closed: bool = False
     """Its mode does not let `Use.user` read it."""
     expires_at_s: int = 0
@@ -107,6 +109,8 @@ class Holdings(Struct, frozen=True, omit_defaults=True):
     files: dict[str, HeldFile] = {}
     versions: dict[str, str] = {}
     package_manager: str = ""
+    enabled_rivals: tuple[str, ...] = ()
+    """Those of `Use.rival_units` that start at boot although they do not run now, and so serve nothing else."""
     listeners: tuple[Listener, ...] = ()
     """Its sockets on the ports of the `Use`."""
     gap: str = ""

@@ -26,10 +26,12 @@ _GENERAL = re.compile(
 )
 """The programs and packages that any service may use, and whose versions and settings say nothing about it."""
 _LEFT_BEHIND = re.compile(
-    r"^[.#]|~$|\d{6}|\d{4}-\d\d|\.\w+\.\d$|(?i:[._-](bak|backup|old|orig|save|new|tmp|copy|disabled|sample|example|dist)\b)"
-    r"|\.(dpkg-|ucf-|rpm)|-available$|^README"
+    r"^[.#]|~$|\d{6}|\d{4}-\d\d|\.\w+\.\d$|(?i:[._-](ba?kp?|backup|old|prev|orig|save|new|tmp|copy|disabled|dist)\d*\b)"
+    r"|\.(sample|example)$|\.(dpkg-|ucf-|rpm)|-available$|^README"
 )
-_OF_ONE_NODE = re.compile(r"^(ssh_host_|rndc\.|debian\.cnf|initiatorname)|snakeoil|\.(key|pub|db|lock|pid|log|state)$")
+_OF_ONE_NODE = re.compile(
+    r"^(ssh_host_|rndc\.|debian\.cnf|initiatorname)|snakeoil|\.(key|pub|db|jnl|lock|pid|log|state)$"
+)
 _OF_THE_SYSTEM = re.compile(
     r"/etc/?|/etc/(ssl|pki|systemd|security|network|NetworkManager|ppp|ufw|init|apt|alternatives|logcheck|ha\.d"
     r"|cron\.\w+|(init|pam|logrotate|apparmor|rsyslog|sysctl|modprobe|profile|sudoers|insserv\.conf)\.d)(/.*)?"
@@ -37,6 +39,8 @@ _OF_THE_SYSTEM = re.compile(
 )
 _OF_THE_HOST = re.compile(r"/etc/(hosts|hostname|mailname|machine-id|resolv\.conf|passwd|group|fstab|localtime)")
 _COMMENTS = ("#", ";", "//")
+_BLOCK_COMMENT = re.compile(r"(?ms)^[ \t]*/\*[\s*].{0,4000}?\*/")
+_INDENTED = (".py", ".yaml", ".yml")
 _INSTALLED = ("/etc", "/opt", "/srv", "/usr/local", "/var/www")
 _PEM = b"-----BEGIN "
 
@@ -77,10 +81,21 @@ def is_key_or_certificate(content: bytes) -> bool:
     return _PEM in content
 
 
-def meaning(content: bytes, node_words: re.Pattern[str] | None = None) -> str:
-    """Return a text without comment lines and spacing, and with a mark in place of the nodes' names and addresses."""
-    lines = (" ".join(line.split()) for line in content.decode("utf-8-sig", "backslashreplace").splitlines())
-    text = "\n".join(line for line in lines if line and not line.startswith(_COMMENTS))
+def meaning(content: bytes, path: str = "", node_words: re.Pattern[str] | None = None) -> str:
+    """Return a text without comment lines and spacing, and with a mark in place of the nodes' names and addresses.
+
+    A script's first line counts exactly, as it does for the kernel. Indentation counts where it has a meaning.
+    """
+    text = content.decode("utf-8-sig", "backslashreplace")
+    interpreter = text.partition("\n")[0] if content.startswith(b"#!") else ""
+    is_indented = "python" in interpreter or path.endswith(_INDENTED)
+    lines = (line for line in _BLOCK_COMMENT.sub("", text).splitlines() if line.strip())
+    kept = (
+        " " * (len(line) - len(line.lstrip()) if is_indented else 0) + " ".join(line.split())
+        for line in lines
+        if not line.lstrip().startswith(_COMMENTS)
+    )
+    text = "\n".join((interpreter, *kept))
     return node_words.sub("@", text) if node_words else text
 
 

@@ -10,6 +10,7 @@ import re
 import subprocess
 import time
 from collections.abc import Callable, Collection, Mapping
+from pathlib import Path
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -22,8 +23,9 @@ from ha.root import Root
 TIMEOUT_S = 30
 FILE_CLOCK_LAG_MS = 20
 """The time stamps of files lag behind the clock, and systemd notes a start after its fork."""
-_OWN_VIEW = ("RootDirectory", "RootImage", "BindPaths", "BindReadOnlyPaths")
+_OWN_ROOT = ("RootDirectory", "RootImage")
 """With these settings, the unit's programs see other files than the node does."""
+_BINDS = ("BindPaths", "BindReadOnlyPaths")
 _MADE_FOLDERS = ("RuntimeDirectory", "StateDirectory", "CacheDirectory", "LogsDirectory", "ConfigurationDirectory")
 """systemd creates these at the start, and the working directory may be one of them."""
 _REQUIREMENTS = ("Requires", "Requisite", "BindsTo")
@@ -32,14 +34,17 @@ _GENERATED = ("/run/systemd/system", "/run/systemd/transient", "/run/systemd/gen
 _START_TIMES = ("InactiveExitTimestampMonotonic", "ActiveEnterTimestampMonotonic")
 _PROPERTIES = ",".join((
     "Id", "LoadState", "ExecStartPre", "ExecStart", "EnvironmentFiles", "WorkingDirectory", "DynamicUser", "User",
-    "Group", "SupplementaryGroups", "FragmentPath", "SourcePath", "DropInPaths", "Wants", *_REQUIREMENTS, *_OWN_VIEW,
-    *_MADE_FOLDERS, *_START_TIMES,
+    "Group", "SupplementaryGroups", "FragmentPath", "SourcePath", "DropInPaths", "Wants", "WantedBy", "ActiveState",
+    "ConditionResult", "ConditionTimestampMonotonic", *_REQUIREMENTS, *_OWN_ROOT, *_BINDS, *_MADE_FOLDERS,
+    *_START_TIMES,
 ))  # fmt: skip
 _NEEDED = re.compile(
     r"(ExecStart(?:Pre)?)=\{ path=(.+?) ; .* ignore_errors=no .*|(EnvironmentFile)s=(.+) \(ignore_errors=no\)"
 )
 _COMMAND = re.compile(r"(ExecStart(?:Pre)?)=\{ path=(.+?) ; argv\[\]=(.*?) ; ignore_errors=.*")
 _ENVIRONMENT_FILE = re.compile(r"EnvironmentFiles=(.+) \(ignore_errors=\w+\)")
+_CONDITION = re.compile(r"(?m)^[ \t]*(Condition|Assert)(\w+)[ \t]*=[ \t]*(.*?)\s*?$")
+_TESTS_OF_EXISTENCE = ("PathExists", "PathIsDirectory", "DirectoryNotEmpty", "FileNotEmpty", "FileIsExecutable")
 
 
 class SystemdError(Exception):
@@ -65,6 +70,12 @@ class Unit(Struct, frozen=True):
     mount_units: tuple[str, ...] = ()
     unusable: dict[str, str] = {}
     """The LoadState of each of `required` that cannot be started."""
+    conditions: tuple[str, ...] = ()
+    """The paths without which systemd skips its start."""
+    parent: str = ""
+    """For an instance of a template: the service of the same name that starts it, such as postfix.service."""
+    is_stopped: bool = False
+    """It is not active, and that is not for an unmet condition."""
     start: Span | None = None
     """Its latest start, whoever has requested it."""
 
@@ -82,9 +93,30 @@ def read_units(root: Root, names: Collection[str], environment: Mapping[str, str
     others = _show(root, sorted(required), environment)
     unusable = {name: each.load_state for name, each in others.items() if each.load_state != "loaded"}
     return {
-        name: replace(unit, unusable={each: unusable[each] for each in unit.required if each in unusable})
+        name: _with_conditions(replace(unit, unusable={x: unusable[x] for x in unit.required if x in unusable}))
         for name, unit in units.items()
     }
+
+
+def _with_conditions(unit: Unit) -> Unit:
+    """Add the paths that the unit's files make a condition of its start. `systemctl show` does not print those."""
+    try:
+        paths = condition_paths("\n".join(Path(each).read_text(errors="replace") for each in unit.files))
+    except OSError:  # a file has been removed since systemd loaded it, and the comparison reports that
+        return unit
+    needs = {f"Condition {number}": path for number, path in enumerate(paths)}
+    return replace(unit, needs=unit.needs | needs, conditions=paths)
+
+
+def condition_paths(text: str) -> tuple[str, ...]:
+    """Return the paths that must exist. An empty assignment removes all earlier ones of its kind."""
+    found: dict[str, list[str]] = {"Condition": [], "Assert": []}
+    for kind, test, value in _CONDITION.findall(text):
+        if not value:
+            found[kind].clear()
+        elif test in _TESTS_OF_EXISTENCE and value.startswith("/") and "%" not in value:
+            found[kind].append(value)
+    return (*found["Condition"], *found["Assert"])
 
 
 def _show(root: Root, names: Collection[str], environment: Mapping[str, str]) -> dict[str, Unit]:
@@ -111,13 +143,18 @@ def unit_from(properties: str) -> Unit:
     lines = properties.splitlines()
     values = dict(line.partition("=")[::2] for line in lines)
     unit = _with_files_and_requirements(Unit(values.get("LoadState", ""), name=values.get("Id", "")), values)
-    unit = replace(unit, start=_latest_start(values))
-    if any(map(values.get, _OWN_VIEW)):
+    is_skipped = values.get("ConditionResult") == "no" and values.get("ConditionTimestampMonotonic", "0") != "0"
+    is_stopped = values.get("ActiveState") in ("inactive", "failed") and not is_skipped
+    unit = replace(unit, start=_latest_start(values), is_stopped=is_stopped)
+    if any(map(values.get, _OWN_ROOT)):
         return unit
     found = filter(None, map(_NEEDED.fullmatch, lines))
     needs = {f"{each[1] or each[3]} {number}": each[2] or each[4] for number, each in enumerate(found)}
     if values.get("WorkingDirectory", "").startswith("/") and not any(map(values.get, _MADE_FOLDERS)):
         needs["WorkingDirectory 0"] = values["WorkingDirectory"]
+    binds = (each.lstrip("-").split(":") for name in _BINDS for each in values.get(name, "").split())
+    replaced = [target for source, target, *_ in ((*each, each[0]) for each in binds) if target != source]
+    needs = {key: path for key, path in needs.items() if not is_below(path, replaced)}
     calls = [(each[1], (each[2], *each[3].split()[1:])) for each in filter(None, map(_COMMAND.fullmatch, lines))]
     commands = tuple(words for setting, words in calls if setting == "ExecStart")
     preparations = tuple(words for setting, words in calls if setting == "ExecStartPre")
@@ -142,10 +179,12 @@ def _with_files_and_requirements(unit: Unit, values: Mapping[str, str]) -> Unit:
         return [word.strip('"').replace("\\\\", "\\") for word in found]
 
     files = [each for each in words("FragmentPath", "SourcePath", "DropInPaths") if not is_below(each, _GENERATED)]
+    parent = unit.name.partition("@")[0] + ".service"
     return replace(
         unit,
         # fstab is the source of a mount unit, and the drop-ins in service.d belong to all services.
         files=tuple(each for each in files if os.path.basename(each) != "fstab" and "/service.d/" not in each),
+        parent=parent if "@" in unit.name and parent in words("WantedBy") else "",
         required=tuple(words(*_REQUIREMENTS)),
         mount_units=tuple(each for each in words(*_REQUIREMENTS, "Wants") if each.endswith(".mount")),
     )

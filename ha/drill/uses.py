@@ -31,6 +31,7 @@ from ha.drill.processes import Member, members_by_service, memory_kib
 from ha.drill.starts import Starts
 from ha.drill.units import Unit
 from ha.lib.proc import as_text
+from ha.lrm.model.units import UNIT_NAME
 
 MAX_FILES = 500
 MAX_FILE_BYTES = 1024 * 1024
@@ -109,7 +110,7 @@ class _Search:
 
     def __init__(self, service: Service, members: Sequence[Member], file_systems: FileSystems) -> None:
         self._unit, self._file_systems = service.unit or Unit(""), file_systems
-        self._mounts = service.subject.mounts
+        self._mounts, self._is_ocf = service.subject.mounts, service.subject.resource.agent_class == "ocf"
         self._skipped = (*_VOLATILE, *service.subject.mounts, *map(real_mount, service.subject.mounts))
         # A command such as mkdir may create what it names only if that is missing.
         preparing = (x[1:] for x in self._unit.preparations if settings.is_general(os.path.basename(x[0])))
@@ -144,6 +145,7 @@ class _Search:
         named += (each for text in texts for each in settings.paths_in(text) if self._may_be_required(each))
         same = [each for each in contents if each not in keys and not settings.is_of_one_node(each)]
         existing = (x for x in dict.fromkeys(named) if x not in same and self._is_lasting(x))
+        names = (*map(os.path.basename, self._programs), *packages)
         return replace(
             use,
             inputs=tuple(self._inputs),
@@ -151,6 +153,7 @@ class _Search:
             named=tuple(islice(existing, MAX_FILES)),
             read_by_root=(*self._unit.files, *self._unit.environment_files),
             packages=tuple(packages),
+            rival_units=tuple(f"{x}.service" for x in dict.fromkeys(names) if self._is_ocf and UNIT_NAME.fullmatch(x)),
             gap=gap or self._gap,
         )
 
@@ -175,6 +178,7 @@ class _Search:
         if not given:
             tops = settings.usual_places([*map(os.path.basename, self._programs), stem, *packages])
             tops += (each for name in packages for each in marked.get(name, ()) if settings.is_configuration(each))
+        tops += filter(settings.is_configuration, self._files(self._unit.conditions))
         files = list(islice((each for top in dict.fromkeys(tops) for each in self._walk(top)), MAX_FILES + 1))
         if len(files) > MAX_FILES:
             self._gap = f"it has more than {MAX_FILES} configuration files"

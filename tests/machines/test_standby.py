@@ -28,10 +28,14 @@ resources:
       - uplink: {{agent: Route, params: {{destination: 198.19.0.0/16, gateway: 198.18.0.1, device: wan}}}}
   reports: {{agent: "systemd:reports"}}
   legacy: {{agent: "lsb:legacy"}}
+  mail: {{agent: "systemd:mail@main"}}
+  proxy: {{agent: anything, params: {{binfile: /opt/proxy, cmdline_options: infinity}}}}
 constraints:
   - location: {{resource: web, node: n1, score: 50}}
   - location: {{resource: reports, node: n1, score: 50}}
   - location: {{resource: legacy, node: n1, score: 50}}
+  - location: {{resource: mail, node: n1, score: 50}}
+  - location: {{resource: proxy, node: n1, score: 50}}
 """
 SERVER = """import socket, sys
 memory = b"x" * 40_000_000
@@ -40,6 +44,7 @@ while True:
     server.accept()[0].close()
     print("a client has connected", flush=True)
 """
+AT_BOOT = "[Service]\nExecStart=true\n[Install]\nWantedBy=multi-user.target\n"
 FILES = {
     "/root/shop/usr/lib/python3/dist-packages/shop.py": SERVER,
     "/etc/systemd/system/shop.service": "[Service]\nUser=shop\nEnvironmentFile=/etc/shop-generated\n"
@@ -49,6 +54,10 @@ FILES = {
     "/etc/systemd/system/reports.service": "[Unit]\nRequiresMountsFor=/srv/reports\nRequires=helper.service\n"
     "[Service]\nWorkingDirectory=/opt/reports\nExecStartPre=/srv/reports/check\nExecStart=python3 reports.py 8001\n",
     "/etc/systemd/system/helper.service": "[Service]\nType=oneshot\nExecStart=true\n",
+    "/etc/systemd/system/mail@.service": "[Unit]\nConditionPathExists=/etc/mail.rc\n[Service]\nExecStart=sleep 1d\n",
+    "/etc/systemd/system/mail.service": f"[Unit]\nWants=mail@main.service\n{AT_BOOT}",
+    "/etc/systemd/system/proxy.service": AT_BOOT,
+    "/etc/mail.rc": "",
     "/opt/reports/reports.py": SERVER,
     "/var/reports/check": "#!/bin/sh\n",
     "/opt/legacy.py": SERVER,
@@ -87,6 +96,9 @@ FAULTS = {
     "configuration-differs:legacy,n2": ("echo 'print()' >>/opt/legacy.py", "sed -i '$d' /opt/legacy.py"),
     "validation-failed:wan,n2": ("ip link set wan down name ens4", "ip link set ens4 name wan up"),
     "link-interface-missing:n2,eht1": tuple(f"sed -i s/{x}/ /etc/ha.d/ha.cf" for x in ("eth1/eht1", "eht1/eth1")),
+    "file-missing:mail,n2,+etc+mail.rc": ("mv /etc/mail.rc .", "mv mail.rc /etc"),
+    "enabled-at-boot:mail,type,n2": ("systemctl enable --no-reload mail", "systemctl disable --no-reload mail"),
+    "enabled-at-boot:proxy,type,n2": ("systemctl enable --no-reload proxy", "systemctl disable --no-reload proxy"),
     "memory-too-small:shop,n2": (SMALL_MEMORY, "umount /proc/meminfo"),
 }  # fmt: skip
 """The command that plants each fault on n2, and its repair."""
@@ -107,7 +119,7 @@ def install(cluster):
         f"{PACKAGE.format('1.10-1')} && cp valid.pem /etc/ssl/shop.pem && useradd --system --uid 900 shop && "
         "mkdir /srv/data /srv/reports && install -d -o 900 /var/shared && ip link add wan up type veth && "
         "ip link set veth0 up && echo '/var/reports /srv/reports none bind,noauto' >>/etc/fstab && "
-        "systemctl daemon-reload"
+        "cp /usr/bin/sleep /opt/proxy && systemctl daemon-reload"
     )
     # Neither a copy that an administrator has left, nor another id that owns nothing of the service, is a fault.
     cluster.run("n1", f"cp {SITE_FILE} {SITE_FILE}.bak && cp /etc/nginx/nginx.conf /etc/nginx/nginx.conf-20260101")

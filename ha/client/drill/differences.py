@@ -10,6 +10,7 @@ newer package is none, nor is a further file, nor another user id unless it owns
 from __future__ import annotations
 
 import re
+import shlex
 import time
 from collections.abc import Iterator, Mapping
 from ipaddress import ip_address
@@ -92,6 +93,7 @@ class Standby:
         if here is None or there is None:
             yield self._not_compared(UNANSWERED, f"{self.reference if here else self.node} has not answered")
             return
+        yield from self._rivals({self.node: here, self.reference: there})
         yield from self._accounts(here, there)
         yield from self._taken_ports(here, circumstances)
         yield from self._blocked_ports(answers, controls)
@@ -108,6 +110,13 @@ class Standby:
             yield not_checked(IN_ROLL, self._subjects, f"{ROLLING}: {software[0].text}")
         else:
             yield from software
+
+    def _rivals(self, holdings: Mapping[str, Holdings]) -> Iterator[Problem]:
+        for node, each in holdings.items():
+            for unit in each.enabled_rivals[:1]:
+                text = f"{node} also starts {unit} at boot, which runs the program of {self.name}, so it may run twice"
+                remedy = self._then(f"run on {node}: systemctl disable {shlex.quote(unit)}")
+                yield warning("enabled-at-boot", [self.name, "type", node], text, remedy)
 
     def _accounts(self, here: Holdings, there: Holdings) -> Iterator[Problem]:
         node, reference, causes = self.node, self.reference, []
@@ -193,7 +202,8 @@ class Standby:
         found = [f"{path} {how}" for path in paths if (how := self._how_it_differs(path, here, there))]
         if found:
             text = f"the configuration of {self.name} on {self.node} is not as on {self.reference}: {first_few(found)}"
-            remedy = self._then(f"make those files equal on {self.node} and {self.reference}")
+            remedy = f"give those files on {self.node} the content, owner and mode that they have on {self.reference}"
+            remedy = self._then(f"{remedy}, but keep a node's own name, address or number")
             yield warning("configuration-differs", self._subjects, text, remedy)
 
     def _how_it_differs(self, path: str, here: Holdings, there: Holdings) -> str:
@@ -204,6 +214,8 @@ class Standby:
             return "" if theirs is None or path in self.use.inputs or self._is_reported(path) else "is missing"
         if theirs is None:
             return "is extra" if path in self._facts.unit_files else ""
+        if theirs.expires_at_s and not own.expires_at_s:
+            return "has no certificate"
         if own.is_closed and not theirs.is_closed:
             return f"cannot be read by {self.use.user}"
         return "differs" if self._has_one_key and own.digest and theirs.digest and own.digest != theirs.digest else ""

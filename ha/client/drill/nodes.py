@@ -27,7 +27,10 @@ def compare_nodes(
     facts = {name: node for name in machines if name in reports and (node := reports[name].node) is not None}
     results = []
     for name in machines:
-        if name in facts:
+        if name in facts and not facts[name].layer_file:
+            text = f"its key or its cluster configuration cannot be read; run on {name}: ha config check"
+            results.append(result_of("", name, [not_checked("drill-files-unreadable", [name], text)]))
+        elif name in facts:
             differences = () if is_rolling else _differences(name, facts, reports)
             results.append(result_of("", name, (*_absent_interfaces(name, facts[name]), *differences)))
         else:

@@ -125,9 +125,15 @@ def _task(instances: list[Resource], before: list[list[Resource]], nodes: list[N
         site = _site(part, before, preflight, node, is_running=node in roles)
         sites[node.name] = replace(site, matters_at_boot=matters_at_boot(part, node.name, names))
     return Task(
-        name, definition_of(part), _with_reference(sites, before), omitted, not exemption, validates_a_device(part), mistake,
-        validates_an_interface(part),
-    )  # fmt: skip
+        name,
+        definition_of(part),
+        _with_reference(sites, before),
+        omitted,
+        is_watched=not exemption,
+        validates_a_device=validates_a_device(part),
+        preflight_mistake=mistake,
+        validates_an_interface=validates_an_interface(part),
+    )
 
 
 def _with_reference(sites: dict[str, Site], before: list[list[Resource]]) -> dict[str, Site]:

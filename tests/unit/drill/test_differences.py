@@ -72,6 +72,7 @@ def ids(result):
     (with_file("/opt/shop.py", None), "file-missing", "could not start on n2: /opt/shop.py"),
     (with_file("/etc/shop.conf", HeldFile("b")), "configuration-differs", "/etc/shop.conf differs"),
     (with_file("/etc/shop.conf", HeldFile("a", is_closed=True)), "configuration-differs", "cannot be read by shop"),
+    (with_file("/etc/shop.pem", HeldFile()), "configuration-differs", "/etc/shop.pem has no certificate"),
     (with_file("/etc/shop.pem", None), "configuration-differs", "/etc/shop.pem is missing"),
     (with_file("/etc/shop.pem", HeldFile(expires_at_s=NOW - 86_400)), "certificate-expired", "there on 2027-01-14"),
     (replace(HELD, listeners=(Listener("tcp", "::", 80, "apache2"),)), "port-taken", "apache2 has its port 80/tcp"),
@@ -157,6 +158,11 @@ SAME, BOTH_KEYS, OTHER_PORT = ("k", {}), {"accepted_keys": ("k", "new")}, ("k", 
 ])  # fmt: skip
 def test_the_nodes_themselves(nodes, found):
     assert about_nodes(*nodes) == found
+
+
+def test_a_node_that_cannot_read_its_own_files_has_not_passed():
+    (result,) = compare_nodes(["n1"], {"n1": Report(node=node_facts(1))}, 1, is_rolling=False)
+    assert ids(result) == ["drill-files-unreadable:n1"]
 
 
 def test_neither_a_slow_answer_nor_a_roll_makes_the_nodes_differ():

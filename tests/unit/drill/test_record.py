@@ -66,7 +66,8 @@ class Dc:
         self.asked += names.get("n2", [])
         facts = {node: {name: self.facts.get((name, node), Facts()) for name in names[node]} for node in plans}
         return {
-            node: self.gaps.get(node) or Report(facts[node], node=self.nodes.get(node, NodeFacts())) for node in plans
+            node: self.gaps.get(node) or Report(facts[node], node=self.nodes.get(node, NodeFacts(layer_file="ha.cf")))
+            for node in plans
         }
 
 
@@ -101,7 +102,7 @@ def test_an_excuse_is_listed_as_not_checked_and_is_not_drilled_every_minute(dc):
 
 
 def test_a_finding_about_the_nodes_lasts_until_its_repair_and_needs_no_resource(dc):
-    dc.nodes["n3"] = NodeFacts(clock_s=7_200)
+    dc.nodes["n3"] = NodeFacts(layer_file="ha.cf", clock_s=7_200)
     dc.configure("resources: {}\n").refresh()
     assert dc.findings() == ["clocks-differ"]
     dc.gaps["n3"] = Gap("its job has failed")

@@ -19,7 +19,7 @@ from ha.drill.keys import Keys, read_keys
 from ha.drill.model import Listener, Plan, Subject, Use
 from ha.drill.packages import Packages
 from ha.drill.starts import Starts, starts_of
-from ha.drill.units import unit_from
+from ha.drill.units import condition_paths, unit_from
 from ha.lrm.msg import Resource
 from ha.root import Root
 from tests.certificates import certificate_and_key
@@ -70,6 +70,32 @@ def test_only_the_meaning_of_a_file_counts(tmp_path, other, is_same):
     assert (held(tmp_path, other).digest == first.digest) is is_same
 
 
+@pytest.mark.parametrize(("other", "is_same"), [
+    (b"#!/usr/bin/python3\nif a:\n    b  = 1\n\n/* a\n comment */\n", True),
+    (b"#!/usr/bin/python2\nif a:\n    b = 1\n", False), (b"#!/usr/bin/python3\r\nif a:\r\n    b = 1\r\n", False),
+    (b"#!/usr/bin/python3\nif a:\nb = 1\n", False),
+])  # fmt: skip
+def test_in_a_script_the_first_line_and_the_indentation_count(tmp_path, other, is_same):
+    first = held(tmp_path, b"#!/usr/bin/python3\nif a:\n    b = 1\n")
+    assert (held(tmp_path, other).digest == first.digest) is is_same
+
+
+def test_a_bind_mount_of_a_unit_hides_only_its_own_target():
+    lines = [
+        f"ExecStart={{ path={path} ; argv[]=a ; ignore_errors=no ; pid=0 }}" for path in ("/usr/a", "/app/a", "/b/a")
+    ]
+    unit = unit_from("\n".join([*lines, "BindReadOnlyPaths=/opt/app:/app:rbind -/b:/b:rbind"]))
+    assert list(unit.needs.values()) == ["/usr/a", "/b/a"]
+
+
+def test_the_conditions_of_a_unit():
+    text = (
+        "ConditionPathExists=/o\nAssertFileNotEmpty = /etc/b \r\nConditionPathExists=\nConditionPathExists=/etc/a\n"
+        "ConditionPathExists=!/c\nConditionPathExists=|/d\nConditionPathExists=/%i\n#AssertPathExists=/e\n"
+    )
+    assert condition_paths(text) == ("/etc/a", "/etc/b")
+
+
 def test_the_end_of_a_certificate_is_read_also_behind_its_key(tmp_path):
     certificate, key = certificate_and_key(-1)
     assert 0 < time.time() - 86_400 - held(tmp_path, (key + certificate).encode()).expires_at_s + 1 < 600
@@ -78,9 +104,9 @@ def test_the_end_of_a_certificate_is_read_also_behind_its_key(tmp_path):
 
 
 @pytest.mark.parametrize(("name", "counts"), [
-    *((name, True) for name in ("shop.conf", "main.cf", "default", "10-newsletter.conf", "db.local", "db.127")),
+    *((name, True) for name in ("shop.conf", "main.cf", "default", "10-newsletter.conf", "db.example.com", "db.127")),
     *((name, False) for name in ("a.conf~", ".a.swp", "a.conf.bak", "a.conf.dpkg-old", "a.conf-20260101", "a.conf.1")),
-    *((name, False) for name in ("ssh_host_rsa_key.pub", "rndc.key", "aliases.db", "sites-available/shop")),
+    *((name, False) for name in ("ssh_host_rsa_key.pub", "rndc.key", "a.db", "a.jnl", "a.bak2", "sites-available/shop")),
 ])  # fmt: skip
 def test_which_files_count(name, counts):
     path = f"/etc/app/{name}"
