@@ -14,8 +14,11 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ha.attrd.model import VALUE_LIMIT
+from ha.cib.language.node_names import node_key
 from ha.cib.language.options import ClusterOptions
 from ha.cib.language.preflight import ATTRIBUTES
+from ha.client.check import shared_result
+from ha.client.check.shared_result import NodeCheck
 from ha.client.errors import ClientError
 from ha.client.problems import Problem, Unchecked, not_checked
 from ha.client.source import roll_record, shared_records
@@ -40,11 +43,12 @@ EXCUSED = "drill-excused"
 """For a test that cannot tell on this standby. No repair ends that, so it is not repeated, and readiness ignores it."""
 IN_ROLL = "drill-in-roll"
 UNCHECKED_CODES = NEEDS_UPGRADE, UNANSWERED, INCOMPLETE, EXCUSED, IN_ROLL
+MISSING_AGENT = "agent"
 MIN_INTERVAL_S = 10
 GRACE_S = 1_800
 """How late a drill may be. It can wait for a busy cluster, and then take some minutes."""
 _ENDED_BY_A_START = frozenset(
-    {"agent", "unit-unusable", "program-missing", "file-missing", "validation-failed", "port-taken"}
+    {MISSING_AGENT, "unit-unusable", "program-missing", "file-missing", "validation-failed", "port-taken"}
 )
 """The problems that a successful start on the node disproves."""
 FAILS_START = _ENDED_BY_A_START | {"preflight-failed"}
@@ -108,6 +112,26 @@ def load(root: Root) -> Record | None:
     return shared_records.load(root, OWNER, NAME, Record)
 
 
+def load_unrepaired(root: Root) -> Record | None:
+    """Return the record without the missing agents that a node has found since. Raises ClientError."""
+    record = load(root)
+    if record is None or all(each.coded.code != MISSING_AGENT for each in record.findings):
+        return record
+    return without_repaired(record, shared_result.load(root))
+
+
+def without_repaired(record: Record, checks: Mapping[str, NodeCheck]) -> Record:
+    """Drop a missing agent if the node's later configuration check, which sees a repair within seconds, misses none."""
+
+    def is_repaired(found: Found) -> bool:
+        check = checks.get(node_key(found.node))
+        if found.coded.code != MISSING_AGENT or check is None or check.checked_at_s <= found.at_s:
+            return False
+        return all(each.code != MISSING_AGENT for each in check.findings)
+
+    return replace(record, findings=tuple(each for each in record.findings if not is_repaired(each)))
+
+
 def store(root: Root, record: Record) -> None:
     """Store the record, with as many of its findings as fit into an attribute. Raises ClientError."""
     while len(shared_records.encode(record)) > VALUE_LIMIT and len(record.excused) > 1:
@@ -121,7 +145,7 @@ def read_findings(root: Root, cluster: Cluster, reports: Mapping[str, MemberRepo
     """Return the result of `drill_findings` for the stored record."""
     settled_s = min((each.report.view_age_ms for each in reports.values() if each.report), default=0) // 1000
     try:
-        return list(drill_findings(cluster, load(root), settled_s))
+        return list(drill_findings(cluster, load_unrepaired(root), settled_s))
     except ClientError as error:
         text = f"the result of the resource drill cannot be read: {error}"
         return [not_checked("drill-unreadable", (), text)] if interval_s(cluster) else []

@@ -22,8 +22,6 @@ from ha.client.status.node_checks import node_check_findings
 from ha.pe.model.cluster import Cluster
 from ha.root import Root
 
-_MISSING_AGENT = "agent"
-
 
 class Evidence(NamedTuple):
     """The shared records that have such warnings."""
@@ -35,12 +33,12 @@ class Evidence(NamedTuple):
     def has_findings(self) -> bool:
         """False if no start can be affected, so that the caller need not read the cluster."""
         of_checks = (each for check in self.checks.values() for each in check.findings)
-        return bool(self.drill and self.drill.findings) or any(each.code == _MISSING_AGENT for each in of_checks)
+        return bool(self.drill and self.drill.findings) or any(each.code == drills.MISSING_AGENT for each in of_checks)
 
 
 def read_evidence(root: Root) -> Evidence:
     """Return the records of the running cluster. Raises ClientError."""
-    return Evidence(drills.load(root), shared_result.load(root))
+    return Evidence(drills.load_unrepaired(root), shared_result.load(root))
 
 
 def failing_starts(cluster: Cluster, evidence: Evidence, planned: Cluster | None = None) -> tuple[FailingStart, ...]:
@@ -82,5 +80,5 @@ def _of_drill(cluster: Cluster, evidence: Evidence) -> Iterator[tuple[str, str, 
 def _of_checks(cluster: Cluster, evidence: Evidence) -> Iterator[tuple[str, str, Problem]]:
     """Yield the resource or its template, the node and the warning. An error that all nodes have names no node."""
     for each in node_check_findings(cluster, "", evidence.checks, {}, ()):
-        if isinstance(each, Problem) and each.code == _MISSING_AGENT:
+        if isinstance(each, Problem) and each.code == drills.MISSING_AGENT:
             yield from ((each.subjects[0], node, each) for node in each.subjects[2:] if node in evidence.checks)

@@ -7,6 +7,7 @@ import pytest
 from lxml import etree
 
 from ha.cib.msg import Version
+from ha.client.check.shared_result import NodeCheck
 from ha.client.drill import background, running
 from ha.client.drill.asking import Gap
 from ha.client.source import shared_records
@@ -149,6 +150,15 @@ def test_a_finding_ends_without_a_drill(dc, text, options):
     dc.facts["app", "n2"] = MASKED
     dc.refresh()
     assert dc.configure(text + HOURLY, **options).findings() == []
+
+
+@pytest.mark.parametrize(("later_s", "is_missing", "count"), [(1, False, 0), (1, True, 1), (0, False, 1)])
+def test_a_later_check_of_the_node_ends_the_warning_about_an_agent(dc, later_s, is_missing, count):
+    dc.facts["app", "n2"] = Facts(missing="gone")
+    dc.refresh()
+    record = drills.load(None)
+    check = NodeCheck(checked_at_s=dc.now + later_s, findings=(record.findings[0].coded,) if is_missing else ())
+    assert len(drills.without_repaired(record, {"n2": check}).findings) == count
 
 
 def test_a_node_that_fails_to_answer_is_not_checked_and_keeps_its_finding(dc):

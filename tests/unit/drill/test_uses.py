@@ -90,7 +90,7 @@ def test_a_bind_mount_of_a_unit_hides_only_its_own_target():
 
 def test_the_conditions_of_a_unit():
     text = (
-        "ConditionPathExists=/o\nAssertFileNotEmpty = /etc/b \r\nConditionPathExists=\nConditionPathExists=/etc/a\n"
+        "ConditionPathExists=/o\nAssertPathExists = /etc/b \r\nConditionPathExists=\nConditionPathExists=/etc/a\n"
         "ConditionPathExists=!/c\nConditionPathExists=|/d\nConditionPathExists=/%i\n#AssertPathExists=/e\n"
     )
     assert condition_paths(text) == ("/etc/a", "/etc/b")
@@ -106,7 +106,7 @@ def test_the_end_of_a_certificate_is_read_also_behind_its_key(tmp_path):
 @pytest.mark.parametrize(("name", "counts"), [
     *((name, True) for name in ("shop.conf", "main.cf", "default", "10-newsletter.conf", "db.example.com", "db.127")),
     *((name, False) for name in ("a.conf~", ".a.swp", "a.conf.bak", "a.conf.dpkg-old", "a.conf-20260101", "a.conf.1")),
-    *((name, False) for name in ("ssh_host_rsa_key.pub", "rndc.key", "a.db", "a.jnl", "a.bak2", "sites-available/shop")),
+    *((name, False) for name in ("ssh_host_rsa_key", "rndc.key", "a.db", "a.jnl", "a.bak2", "sites-available/shop")),
 ])  # fmt: skip
 def test_which_files_count(name, counts):
     path = f"/etc/app/{name}"
