@@ -7,7 +7,7 @@ from ha.cli.render import terminal
 from ha.cli.render.terminal import Style, Styled
 from ha.client.timeline.events import Kind
 from ha.client.timeline.incidents import Incident
-from ha.client.timeline.outage import Accuracy, Outage
+from ha.client.timeline.outage import QUALIFIERS, Accuracy, Outage
 from ha.client.timeline.outcome import Outcome, State
 from ha.client.timeline.reading import Timeline
 from ha.client.timeline.titles import title_of
@@ -24,12 +24,6 @@ WORDS: dict[Kind, str] = {
     "connected": "connected", "disconnected": "connection lost", "power-status": "power status",
     "kept": "resources kept", "restarted": "restarted",
 }  # fmt: skip
-_QUALIFIERS: dict[Accuracy, str] = {
-    "measured": "",
-    "estimated": "about ",
-    "at-least": "at least ",
-    "at-most": "at most ",
-}
 _BEGINNINGS: dict[Accuracy, str] = {
     "measured": "the last sign of life",
     "estimated": "the last sign of life, estimated as token + consensus before corosync's new ring",
@@ -86,7 +80,7 @@ def _print_incident(incident: Incident) -> None:
 
 def _ending(outcome: Outcome, outage: Outage | None) -> str:
     if outage is not None and outage.duration_ms is not None:
-        took = f"{_QUALIFIERS[outage.accuracy]}{outage.duration_ms} ms"
+        took = f"{QUALIFIERS[outage.accuracy]}{outage.duration_ms} ms"
         if outage.has_starts:
             return f"recovered after an outage of {took}"
         return f"recovered after {took}, and no resource had to start"

@@ -7,7 +7,8 @@ none after a quick recovery.
 Rule. A failure in the time line opens a case at once. An error without a failure opens one only if it lasts. A case is
 over when the errors that came with it are gone, even if the lost node stays away. Further failures during a recovery
 update its case. Once the cluster can do no more, the case only waits for its own errors, and the next failure opens
-another. So a problem that nobody repairs hides no later one.
+another. So a problem that nobody repairs hides no later one. If the whole cluster went down, every lost node and every
+missing resource belongs to that case.
 
 Problem. Each side of a partition reports the other as lost, and a side that is fenced never sends its end.
 
@@ -18,11 +19,11 @@ without quorum survives, the next DC with quorum also takes over its cases.
 from __future__ import annotations
 
 import copy
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 from ha.client.alerts import wording
 from ha.client.alerts.evidence import MAX_TRACKED, Evidence
-from ha.client.alerts.model import Case, Cause, History, Notice, State
+from ha.client.alerts.model import ALL_NODES, Case, Cause, History, Notice, State
 from ha.client.alerts.release_0_3 import has_earlier_release
 from ha.client.timeline.causality import CALM_MARGIN_MS
 from ha.pe.core.status.failcounts import base_name
@@ -65,6 +66,11 @@ def reminders(history: History, evidence: Evidence) -> list[Notice]:
     ]
 
 
+def _among(names: Iterable[str], subjects: set[str]) -> set[str]:
+    """Return the nodes or resources that the failures of these subjects concern."""
+    return set(names) if ALL_NODES in subjects else subjects.intersection(names)
+
+
 class _Review:
     def __init__(self, history: History, evidence: Evidence, since_ms: int) -> None:
         self.history, self._evidence, self._now_ms = history, evidence, evidence.now_ms
@@ -74,7 +80,7 @@ class _Review:
         causes, self._has_unsettled = evidence.causes_after(since_ms), bool(evidence.failures_after(since_ms))
         self._causes = [each for each in causes if each.at_ms <= self._now_ms + LASTING_MS]
         reported = (*self._causes, *(each for case in history.cases for each in case.causes))
-        history.offline = evidence.lost_nodes & (history.offline | {each.subject for each in reported})
+        history.offline = _among(evidence.lost_nodes, history.offline | {each.subject for each in reported})
         self._errors = evidence.errors(history.offline)
         history.first_seen_ms = {
             key: min(history.first_seen_ms.get(key, self._now_ms), self._now_ms) for key in self._errors
@@ -133,7 +139,7 @@ class _Review:
     def _judge(self, case: Case) -> None:
         """End a case that waits for no error, or let it wait for those that the cluster has not repaired."""
         subjects = {each.subject for each in case.causes}
-        still_down = subjects.intersection(self._evidence.missing_resources)  # perhaps since before the failure
+        still_down = _among(self._evidence.missing_resources, subjects)  # perhaps since before the failure
         about_them = [key for key, each in self._errors.items() if not still_down.isdisjoint(each.subjects)]
         errors = self._errors_since(case) or about_them
         restarting = {base_name(each.resource) for each in self._evidence.status.restarting}

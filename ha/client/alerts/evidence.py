@@ -8,17 +8,20 @@ from collections.abc import Collection, Iterator, Sequence
 from msgspec import Struct
 
 from ha.cib.language.node_names import node_key
-from ha.client.alerts.model import Case, Cause
+from ha.client.alerts.model import ALL_NODES, Case, Cause
 from ha.client.problems import Problem
 from ha.client.status.model import Status
 from ha.client.timeline.causality import CALM_MARGIN_MS
 from ha.client.timeline.events import Event
 from ha.client.timeline.incidents import Entry, Incident
+from ha.client.timeline.titles import WHOLE_CLUSTER_DOWN
 from ha.lib import log_events as logged
 from ha.pe.core.status.failcounts import base_name
 
 MAX_TRACKED = 200
 """The most errors, and the most failed resources of one case. It bounds the history."""
+RESTART_MARGIN_MS = 1_000
+"""A DC may read the alerts and log the cluster's restart in one step. The restart must count as the later one."""
 
 
 class Evidence(Struct, frozen=True):
@@ -40,7 +43,7 @@ class Evidence(Struct, frozen=True):
         return [cause for event in events for cause in _causes(event)]
 
     def _events_after(self, since_ms: int) -> Iterator[Event]:
-        return (event for incident in self.incidents for event in incident.events() if event.at_ms > since_ms)
+        return (event for incident in self.incidents for event in incident.events() if _known_at_ms(event) > since_ms)
 
     def errors(self, known_offline: Collection[str]) -> dict[str, Problem]:
         """Return the errors by their keys, except the mere absence of these nodes."""
@@ -95,7 +98,12 @@ def _without_others(incident: Incident, first_ms: int, last_ms: int, subjects: C
         return (not has_earlier or event.at_ms >= first_ms) and (not later or event.at_ms < min(later))
 
     entries = [Entry(events) for entry in incident.entries if (events := list(filter(is_own, entry.events)))]
-    return Incident(entries, incident.skews, [] if has_earlier else incident.earlier)
+    return Incident(entries, incident.skews, [] if has_earlier else incident.earlier, incident.last_activity_ms)
+
+
+def _known_at_ms(event: Event) -> int:
+    """Return the time that counts for alerts. A restart is dated before the DC had quorum, or had read any alert."""
+    return event.written_ms + RESTART_MARGIN_MS if event.is_restart else event.at_ms
 
 
 def _matters(event: Event, wanted: Collection[str]) -> bool:
@@ -109,6 +117,8 @@ def _causes(event: Event) -> Iterator[Cause]:
     match event.logged:
         case logged.RecoveryNodesLost(_, nodes):
             yield from (Cause("node", node_key(node), f"{node} was lost", event.at_ms) for node in nodes)
+        case logged.RecoveryClusterRestarted():
+            yield Cause("node", ALL_NODES, WHOLE_CLUSTER_DOWN, _known_at_ms(event))
         case logged.RemoteNodeLost(node):
             yield Cause("node", node_key(node), f"{node} was lost", event.at_ms)
         case logged.NodeFenced(node):

@@ -13,6 +13,8 @@ from msgspec import Struct
 from ha.client.problems import Problem, Severity
 
 State = Literal["problem", "update", "over", "test"]
+ALL_NODES = "#all"
+"""The subject of the cause that the whole cluster went down. Its kind is `node`, which every release can read."""
 
 
 class DeliveryError(Exception):

@@ -30,6 +30,7 @@ from ha.client.status.reading import read_status
 from ha.client.timeline.incidents import Incident, incidents_in
 from ha.ipc.client import Connection, NotConnected
 from ha.lib.directives import ConfigError
+from ha.lib.log_events import RecoveryClusterRestarted
 from ha.lib.machine import Level
 from ha.root import Root
 
@@ -134,12 +135,17 @@ class Review:
 
     def _incidents(self, since_ms: int) -> list[Incident]:
         try:
-            paths = [path for path in own_logs(self._root) if path.stat().st_mtime * 1000 >= since_ms]
-            logs = [read_log(path, containing=[b'"name"'], max_bytes=MAX_LOG_BYTES) for path in paths]
+            paths = list(own_logs(self._root))
+            recent = (path for path in paths if path.stat().st_mtime * 1000 >= since_ms)
+            logs = [read_log(path, containing=[b'"name"'], max_bytes=MAX_LOG_BYTES) for path in recent]
+            lines = [line for log in logs for line in log.lines if line.at_ms >= since_ms]
+            if any(isinstance(line.event, RecoveryClusterRestarted) for line in lines):
+                # That outage counts from the last line before it, which may be of any age and need not be an event.
+                lines = [line for path in paths for line in read_log(path, max_bytes=MAX_LOG_BYTES).lines]
         except (OSError, ConfigError) as error:
             self._log("warning", f"only lasting errors are reported, because the log cannot be read: {error}")
             return []
-        return incidents_in(line for log in logs for line in log.lines if line.at_ms >= since_ms)
+        return incidents_in(lines)
 
     def _load(self, suffix: str, record_type: type[R], empty: Callable[[], R]) -> R:
         name = self._attribute + suffix

@@ -12,9 +12,10 @@ from typing import Literal
 from msgspec.structs import replace
 
 from ha.client.alerts.evidence import Evidence
-from ha.client.alerts.model import Case, Cause, Notice, State
+from ha.client.alerts.model import ALL_NODES, Case, Cause, Notice, State
 from ha.client.problems import Problem, error
 from ha.client.timeline.incidents import Incident
+from ha.client.timeline.outage import QUALIFIERS
 from ha.config.name_lists import listed
 from ha.lib.escaping import printable
 from ha.lib.masking import mask
@@ -130,6 +131,8 @@ def sample(cluster: str, node: str, now_ms: int) -> Notice:
 
 
 def _failure(cause: Cause) -> Problem:
+    if cause.subject == ALL_NODES:
+        return error("cluster-went-down", (), cause.text)
     if cause.kind == "resource":
         return error("resource-failed", [cause.subject], cause.text)
     return error("node-lost" if cause.kind == "node" else "fencing-failed", [cause.subject], cause.text)
@@ -159,10 +162,12 @@ def _duration(case: Case, incidents: Sequence[Incident], now_ms: int) -> tuple[i
     """Return the outage as `ha timeline` measures it, or the age of the case if this node's log lacks its end."""
     outages = [outage for each in incidents if (outage := each.outage) is not None]
     if not outages or any(each.duration_ms is None for each in outages) or case.errors:
-        age_ms = max(0, now_ms - case.began_ms)
-        return age_ms, f"about {_span(age_ms)}"
+        went_down = [each.begins_ms for each in outages if each.accuracy == "at-most"]
+        age_ms = max(0, now_ms - min([case.began_ms, *went_down]))
+        return age_ms, f"{'at most' if went_down else 'about'} {_span(age_ms)}"
     total_ms = sum(each.duration_ms or 0 for each in outages)
-    qualifier = "" if all(each.accuracy == "measured" for each in outages) else "about "
+    accuracy, *others = {each.accuracy for each in outages}
+    qualifier = QUALIFIERS["estimated" if others else accuracy]
     return total_ms, qualifier + _span(total_ms)
 
 

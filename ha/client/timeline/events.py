@@ -46,6 +46,8 @@ class Event(Struct, frozen=True):
     logged: LogEvent
     serial: int
     """The line's position; it orders the lines of one process."""
+    written_ms: int = 0
+    """The line's timestamp, which is later than `at_ms` if the event `is_retold`."""
 
     @property
     def process(self) -> tuple[str, str, int]:
@@ -96,7 +98,7 @@ def recognise(lines: Iterable[LogLine]) -> list[Event]:
         if isinstance(event, logged.RecoveryClusterRestarted | logged.RestartedWithoutQuorum):
             at_ms = min(event.at_ms, line.at_ms)  # the wait for quorum has no limit
         if meaning is not None:
-            found.append(Event(at_ms, line.node, line.module, line.pid, *meaning, detail, event, serial))
+            found.append(Event(at_ms, line.node, line.module, line.pid, *meaning, detail, event, serial, line.at_ms))
     return found
 
 

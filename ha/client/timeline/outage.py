@@ -29,6 +29,13 @@ Activity: TypeAlias = Literal["fencing", "detection", "membership", "starting", 
 PRECEDENCE: tuple[Activity, ...] = ("fencing", "detection", "membership", "starting", "stopping", "scheduling")
 """A time that none of these covers is "waiting": for the takeover grace, for an operator, or for another attempt."""
 Accuracy: TypeAlias = Literal["measured", "estimated", "at-least", "at-most"]
+QUALIFIERS: dict[Accuracy, str] = {
+    "measured": "",
+    "estimated": "about ",
+    "at-least": "at least ",
+    "at-most": "at most ",
+}
+"""The words before a duration."""
 
 DISPATCH_MS = 500
 """A shorter gap is the time that the DC takes to request the next action, and belongs to the part that follows."""

@@ -10,12 +10,14 @@ from ha.client.timeline.incidents import Incident
 from ha.client.timeline.release_0_1 import WorkerReplaced
 from ha.lib import log_events as logged
 
+WHOLE_CLUSTER_DOWN = "the whole cluster went down"
+
 
 def title_of(incident: Incident) -> str:
     """Return a title such as "n1 lost" or "monitor of web failed on n2 (3 times)"."""
     causes = [f"{', '.join(lost)} lost"] if (lost := incident.lost) else []
     if any(isinstance(event.logged, logged.RecoveryClusterRestarted) for event in incident.events()):
-        causes.insert(0, "the whole cluster went down")
+        causes.insert(0, WHOLE_CLUSTER_DOWN)
     elif (first := incident.entries[0].first).is_restart:
         causes.insert(0, f"{', '.join(first.subject)} went down and started again, without quorum so far")
     places: dict[str, Counter[str]] = defaultdict(Counter)

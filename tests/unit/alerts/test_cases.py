@@ -360,3 +360,36 @@ def test_beside_release_0_3_an_incident_has_the_id_that_it_would_choose(story):
     story.history.cases[0].incident = ""  # as that release stores it
     story.after(60)
     assert story.sent[0].incident == story.sent[1].incident
+
+
+def power_cut(story, waited_s):
+    """Let the cluster be off for 100 s, and then lack quorum for `waited_s`, during which it is reviewed."""
+    story.log(logged.RecoveryDone(story.now_ms, "idle", True, (), 0))
+    story.now_ms += 100_000
+    started_ms = story.now_ms
+    for seconds in (1, waited_s - 1):
+        story.after(seconds, NO_QUORUM, quorum=False, down=["web"])
+    story.now_ms += 10_000
+    story.log(logged.RecoveryClusterRestarted(started_ms, ("n1", "n3")))
+
+
+@pytest.mark.parametrize("waited_s", [50, 900])
+def test_a_power_cut_of_all_nodes_is_over_when_the_last_service_runs(story, waited_s):
+    power_cut(story, waited_s)
+    story.log(logged.NodeFenced("n2"))
+    assert story.after(2, down=["web"], planned=1) == ["PROBLEM: the whole cluster went down, n2 was fenced"]
+    assert [each.id for each in story.sent[-1].problems][:2] == ["cluster-went-down", "node-lost:n2"]
+    assert story.after(18, down=["web"], planned=1) == []
+    story.recover("web")
+    assert story.after(2)[-1] == "OVER: the whole cluster went down, n2 was fenced"
+    assert story.sent[-1].duration_ms == (130 + waited_s) * 1000 + 300 and "Duration: at most " in story.sent[-1].text
+    assert story.after(60) == []
+
+
+def test_a_power_cut_that_needs_a_repair_counts_from_the_cut_and_is_over_without_a_node(story):
+    power_cut(story, 50)
+    story.log(logged.RecoveryDone(story.now_ms, "idle", True, ("web",), 1))
+    assert story.after(2, down=["web"], lost=["n2"]) == ["PROBLEM: the whole cluster went down"]
+    assert story.after(30, down=["web"], lost=["n2"]) == ["UPDATE: resource-not-running:web"]
+    assert story.after(8, lost=["n2"]) == ["OVER: the whole cluster went down (still offline: n2)"]
+    assert story.sent[-1].duration_ms == 200_000

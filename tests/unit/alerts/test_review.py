@@ -37,21 +37,24 @@ class Dc:
     def now_ms(self):
         return int(self.clock.time() * 1000)
 
-    def recover(self, pause_s=30):
+    def recover(self, pause_s=30, cause=None):
         at_ms = self.now_ms
-        for event in (
-            logged.RecoveryResourceFailed(at_ms, "web", "monitor", "n1", 100),
+        self.write(
+            cause or logged.RecoveryResourceFailed(at_ms, "web", "monitor", "n1", 100),
             logged.RecoveryStartSent(at_ms, "web", "n1"), logged.RecoveryStarted(at_ms, "web", "n1"),
             logged.RecoveryDone(at_ms, "idle", True, (), 0),
-        ):  # fmt: skip
+        )  # fmt: skip
+        self.clock.sleep(pause_s)
+
+    def write(self, *events):
+        for event in events:
             record = Record(
-                at_ms=at_ms, boot_ms=0, module="crmd", node="n1", pid=1, level="notice", text="text",
-                event=logged.fields_of(event),
+                at_ms=self.now_ms, boot_ms=0, module="crmd", node="n1", pid=1, level="notice", text="text",
+                **({"event": logged.fields_of(event)} if event else {}),
             )  # fmt: skip
             with self.log.open("a") as file:
                 print(text_line(record), file=file)
         os.utime(self.log, (self.clock.time(),) * 2)
-        self.clock.sleep(pause_s)
 
     def run(self, send, receiver="team/ops", since_ms=0, address="old", repeats=False):
         courier = Courier(self.node.root, send, receiver, address, self.clock)
@@ -316,3 +319,15 @@ def test_a_warning_gets_its_end_although_release_0_3_has_rewritten_the_history(d
     dc.review()
     dc.clock.sleep(60)
     assert dc.review() == ["over"] and dc.received[-1].incident == dc.received[0].incident
+
+
+def test_a_power_cut_is_reported_whole_although_it_is_older_than_the_alert_and_the_look_back(dc):
+    dc.write(None)
+    dc.clock.sleep(3600)
+    started_ms = dc.now_ms
+    dc.clock.sleep(1200)
+    read_ms = dc.now_ms
+    dc.recover(cause=logged.RecoveryClusterRestarted(started_ms, ("n1",)))
+    assert dc.review("team/new", since_ms=dc.now_ms) == []
+    assert [dc.review(since_ms=read_ms), dc.review(since_ms=read_ms)] == [BOTH, []]
+    assert (dc.received[-1].cause, dc.received[-1].duration_ms) == ("the whole cluster went down", 4_800_000)
