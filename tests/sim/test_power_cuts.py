@@ -5,8 +5,12 @@ import re
 
 import pytest
 
+from ha.client.alerts.cases import reviewed
+from ha.client.alerts.evidence import Evidence
+from ha.client.alerts.model import History
 from ha.client.timeline.incidents import incidents_in
 from ha.client.timeline.titles import title_of
+from ha.sim.clock import EPOCH_MS
 from ha.sim.verdicts import Verdicts
 from tests.sim.test_outages import LoggedCluster, long_parts
 
@@ -104,3 +108,28 @@ def test_a_planned_stop_of_all_nodes_is_no_incident():
         f"shut down n1\nshut down n2\nshut down n3\nrun 30 s\n{CUT}\nstart n1 n2 n3\nrun 30 s\nexpect web on n2"
     )
     assert titles(cluster) == []
+
+
+@LAYERS
+def test_a_node_that_stays_alone_runs_nothing_and_awaits_no_fencing(options):
+    cluster = LoggedCluster("n2", options=options)
+    cluster.run(f"{CUT}\nstart n1\nrun 30 s")
+    problems = {each.id: each for each in status_on(cluster, "n1").problems}
+    assert problems["no-quorum"].text.endswith("it runs no resource, and waits for n2, n3")
+    assert problems["node-unclean:n2"].remedy.startswith("start n2 or repair the network")
+    assert problems["resource-not-running:web"].text == "web was last seen on n2 and does not run here"
+
+
+def test_the_alert_is_over_when_a_slow_service_runs_and_has_the_outage_of_the_time_line():
+    cluster, history = LoggedCluster("n2"), History()
+    agenda = cluster.scenario.world.agenda
+    cluster.run(f"agent web takes 15 s longer to start\n{CUT}\nstart n1\nrun 20 s\nstart n2")
+    since_ms = EPOCH_MS + agenda.now_us // 1000 - 20_000
+    for _ in range(15):
+        cluster.run("run 3 s")
+        own = incidents_in(line for line in cluster.lines if line.node == "n1")
+        evidence = Evidence("n1", EPOCH_MS + agenda.now_us // 1000, status_on(cluster, "n1"), own)
+        history = reviewed(history, evidence, since_ms)
+    first, *_, last = history.unsent
+    assert (first.cause, last.state, last.incident) == (WHOLE, "over", first.incident)
+    assert last.at_ms > cluster.last("web start: rc 0") and last.duration_ms == own[-1].outage.duration_ms > 65_000

@@ -11,11 +11,12 @@ from ha.client.source import restore_maintenance
 from ha.client.status.absent_peer import waiting_for_proof, waiting_with_device, waiting_with_tie_breaker
 from ha.client.status.corosync import Corosync, missing_quorum
 from ha.client.status.model import UnfencedPeer
+from ha.client.status.nodes import lacks_needed_quorum
 from ha.client.status.survivor import survivor_problems
 from ha.config.cluster_findings import fences
 from ha.config.name_lists import listed
 from ha.pe.model.cluster import Cluster
-from ha.pe.view import is_there
+from ha.pe.view import is_there, primitives
 
 ADD_FENCE_DEVICE = "ha fencing add NAME AGENT KEY=VALUE..."
 
@@ -53,8 +54,7 @@ def cluster_problems(
 def awaited_peer(cluster: Cluster) -> str:
     """Return the missing node of a two-node cluster that has no quorum without it, or ""."""
     missing = _missing_members(cluster)
-    needs_quorum = not cluster.quorate and cluster.no_quorum_policy != "ignore"
-    return missing[0] if needs_quorum and _member_count(cluster) == 2 and len(missing) == 1 else ""
+    return missing[0] if lacks_needed_quorum(cluster) and _member_count(cluster) == 2 and len(missing) == 1 else ""
 
 
 def _member_count(cluster: Cluster) -> int:
@@ -84,7 +84,8 @@ def _no_quorum(cluster: Cluster, corosync: Corosync | None, has_tie_breaker: boo
     if peer and corosync is not None and corosync.is_chosen_by_device:
         return waiting_with_device(cluster, peer)
     if corosync is not None:
-        return _by_policy(cluster, *missing_quorum(corosync))
+        cause, remedy = missing_quorum(corosync)
+        return _by_policy(cluster, "; ".join(filter(None, (cause, _wait(cluster)))), remedy)
     if peer and has_tie_breaker:
         return waiting_with_tie_breaker(cluster, peer)
     if peer:
@@ -93,7 +94,16 @@ def _no_quorum(cluster: Cluster, corosync: Corosync | None, has_tie_breaker: boo
         return error("no-quorum", (), text, f"start {peer} or repair the network; {last_resort}")
     missing = " ".join(_missing_members(cluster))
     last_resort = f"; if they are permanently off: ha membership go-on-without {missing}" if missing else ""
-    return _by_policy(cluster, "", f"start the missing nodes or repair the network{last_resort}")
+    return _by_policy(cluster, _wait(cluster), f"start the missing nodes or repair the network{last_resort}")
+
+
+def _wait(cluster: Cluster) -> str:
+    """Return whom a partition without quorum waits for, and whether it runs nothing. It cannot know what others run."""
+    missing = _missing_members(cluster)
+    if not (missing and lacks_needed_quorum(cluster)):
+        return ""
+    runs_any = any(is_there(node) for part in primitives(cluster.resources) for node in part.active)
+    return f"it {'' if runs_any else 'runs no resource, and '}waits for {listed(missing)}"
 
 
 def _by_policy(cluster: Cluster, cause: str, remedy: str) -> Problem:

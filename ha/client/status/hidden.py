@@ -69,8 +69,8 @@ def _is_founded(problem: Problem, hidden: HiddenParts, unknown_resources: set[st
 
 
 def _problem(problem: Problem, hidden: HiddenParts) -> Problem:
-    """Return a problem without any advice to treat a node as off that rests on a hidden part."""
-    if problem.code == "no-quorum" and hidden.nodes:
+    """Return a problem without any claim or advice that rests on a hidden part."""
+    if problem.code == "no-quorum" and (hidden.nodes or hidden.resources):
         return error("no-quorum", (), "there is no quorum", "to see the cause, run as root: ha status")
     if problem.code == "node-unclean" and hidden.options:
         name = problem.subjects[0]

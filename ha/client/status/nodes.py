@@ -67,6 +67,11 @@ def _was_shut_down(node: Node, left: set[str]) -> bool:
     return node_key(node.name) in left and not node.is_unreachable
 
 
+def lacks_needed_quorum(cluster: Cluster) -> bool:
+    """Return True if this partition has no quorum, and does not ignore that."""
+    return not cluster.quorate and cluster.no_quorum_policy != "ignore"
+
+
 def node_problems(
     cluster: Cluster, fences: Mapping[str, FenceEvent], *, skip: str, unfenced: str = ""
 ) -> Iterator[Problem]:
@@ -78,7 +83,7 @@ def node_problems(
     left = _cleanly_left(cluster)
     for node in cluster.nodes:
         if node.name not in (skip, unfenced) and not node.is_bundle_node:
-            yield from _problems(node, fences.get(node_key(node.name)), left)
+            yield from _problems(cluster, node, fences.get(node_key(node.name)), left)
     for name in (node.name for node in cluster.nodes if node.online and node.lacks_sbd):
         text = f"no sbd daemon on {name} watches the fencing disk: no resources start there"
         yield error("sbd-not-running", [name], text, "to see how to start it: ha fencing status")
@@ -88,7 +93,7 @@ def _pending_recoveries(cluster: Cluster) -> Iterator[Problem]:
     for state in cluster.document.root.iterfind("status/node_state"):
         name, reason = state.get("uname", ""), state.get("awaited")
         if reason == GRACE:
-            if cluster.quorate or cluster.no_quorum_policy == "ignore":  # otherwise nothing is recovered here
+            if not lacks_needed_quorum(cluster):  # otherwise nothing is recovered here
                 text = f"{name} is lost: its resources are recovered when takeover-grace has passed"
                 remedy = f"wait; or make sure that it is powered off, then: ha fencing confirm {name}"
                 yield error("recovery-delayed", [name], text, remedy)
@@ -98,7 +103,7 @@ def _pending_recoveries(cluster: Cluster) -> Iterator[Problem]:
             yield error("node-unreachable", [name], text, remedy)
 
 
-def _problems(node: Node, fence: FenceEvent | None, left: set[str]) -> Iterator[Problem]:
+def _problems(cluster: Cluster, node: Node, fence: FenceEvent | None, left: set[str]) -> Iterator[Problem]:
     name = node.name
     if remote_nodes.awaits_first_connection(node):
         text = f"{name} is not connected yet"
@@ -109,6 +114,8 @@ def _problems(node: Node, fence: FenceEvent | None, left: set[str]) -> Iterator[
         cause = f"; {remote_nodes.offline_reason(node)}" if node.is_remote else ""
         text = f"{name} is unclean: it may still run resources and has to be fenced{cause}"
         remedy = f"wait for the fencing; if it fails, make sure that the node is off, then: ha fencing confirm {name}"
+        if lacks_needed_quorum(cluster) and not node.online:
+            remedy = f"start {name} or repair the network: this partition does not fence it without quorum"
         yield error("node-unclean", [name], text, remedy)
     elif is_joining(node):
         remedy = "wait; if it takes long, run on that node: ha status"

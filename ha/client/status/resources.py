@@ -130,7 +130,7 @@ def resource_problems(cluster: Cluster, statuses: Sequence[ResourceStatus]) -> I
     explained = explained_connections(cluster)
     yield from _failures(cluster, explained)
     yield from _degradations(cluster, explained)
-    yield from _missing([each for each in statuses if each.id not in explained])
+    yield from _missing([each for each in statuses if each.id not in explained], has_quorum=cluster.quorate)
     failing_nodes = [node for node in cluster.nodes if has_fail_counts(node)]
     for instance in primitives(cluster.resources):
         yield from _instance_problems(instance, () if instance.id in explained else failing_nodes)
@@ -140,7 +140,7 @@ def resource_problems(cluster: Cluster, statuses: Sequence[ResourceStatus]) -> I
     yield from _manual_constraints(cluster)
 
 
-def _missing(statuses: Sequence[ResourceStatus]) -> Iterator[Problem]:
+def _missing(statuses: Sequence[ResourceStatus], *, has_quorum: bool) -> Iterator[Problem]:
     """Yield problems for resources that should run and do not. In a group, only the first missing member is named."""
     named: set[str] = set()
     for status in sorted(statuses, key=lambda each: each.implicit):
@@ -150,7 +150,8 @@ def _missing(statuses: Sequence[ResourceStatus]) -> Iterator[Problem]:
         if status.running:
             text = f"only {status.running} of {status.wanted} instances of {status.id} are running"
         elif status.state == "unknown":
-            text = f"{status.id} was last seen on {', '.join(status.nodes)} and is not recovered yet"
+            state = "is not recovered yet" if has_quorum else "does not run here"  # another partition may run it
+            text = f"{status.id} was last seen on {', '.join(status.nodes)} and {state}"
         elif status.state == "starting":
             text = f"{status.id} is still starting"
         else:
