@@ -3,11 +3,12 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 
 from ha.cli.render.screen import Screen
 from ha.cli.render.terminal import Styled
-from ha.client.forecast.record import Effect, NodeLoss
+from ha.client.forecast.record import DOWN, Effect, NodeLoss
 from ha.config.name_lists import listed
 
 _OUTCOMES = {
@@ -27,10 +28,13 @@ def loss_lines(losses: Sequence[NodeLoss], screen: Screen) -> Iterator[str]:
 
 
 def _effects(loss: NodeLoss) -> str:
-    """Return the affected services, grouped by what becomes of them."""
+    """Return the affected services, grouped by what becomes of them. Of one that is partly down, name the parts."""
+    down = {each.service for each in loss.effects if each.result in (*DOWN, "unknown")}
+    outcomes = Counter(service for service, _ in {(each.service, _result(each)) for each in loss.effects})
     services: dict[str, dict[str, None]] = {}
     for each in loss.effects:
-        services.setdefault(_result(each), {})[each.service] = None
+        is_split = each.service in down and outcomes[each.service] > 1
+        services.setdefault(_result(each), {})[each.resource if is_split else each.service] = None
     parts = [f"{result}: {listed(names)}" for result, names in services.items()]
     return "; ".join((*parts, f"{loss.omitted} more resources") if loss.omitted else parts) or "none is affected"
 

@@ -136,7 +136,7 @@ def reasons_of(
 ) -> tuple[Problem, ...]:
     """Return why instances of one primitive do not run. The loss of the nodes in `lost` is not listed as a reason.
 
-    The reason for one of the `failed` starts, which were only rehearsed, is its warning.
+    The reason for one of the `failed` starts, which were only rehearsed, is its warning, which comes first.
     """
     found = [each.warning for each in failed if each.resource == parts[0].xml_id]
     stopped = [part for part in parts if not part.active]
@@ -150,4 +150,5 @@ def reasons_of(
                 dependency = (part.xml_id, cause.through[-1]) if cause.through else ()
                 subjects = (*dependency, *cause.subjects, *sorted(cause.nodes))
                 found.append(error(cause.code, subjects, sentence(part.xml_id, cause), cause.remedy))
-    return tuple(numbered(found))
+    of_starts = {each.warning for each in failed}
+    return tuple(numbered(sorted(found, key=lambda each: each not in of_starts)))

@@ -337,7 +337,7 @@ def _of_constraint(judged: Judgement, part: Resource, node: Node, rule: str) -> 
         primary = colocation.primary
         if colocation.score >= INFINITY:
             yield primary
-            if not any(reaches(each, other) for each in primitives([primary]) for other in judged.cluster.nodes):
+            if not _will_run(judged, primary):
                 return
         relation = "with" if colocation.score > 0 else "apart from"
         text = f"{name} must run {relation} {primary.id} (colocation {rule})"
@@ -361,6 +361,15 @@ def _of_constraint(judged: Judgement, part: Resource, node: Node, rule: str) -> 
         yield Cause(text, f"see the scores: ha explain {name} --node {node.name}", "not-allowed", (name, node.name))
     else:
         yield from _companions(part)
+
+
+def _will_run(judged: Judgement, resource: Resource) -> bool:
+    """Return True if the resource will run somewhere: a group with all its members, and a clone with any instance."""
+    if resource.is_group:
+        return all(_will_run(judged, member) for member in resource.children)
+    if resource.children:
+        return any(_will_run(judged, instance) for instance in resource.children)
+    return any(reaches(resource, node) for node in judged.cluster.nodes)
 
 
 def _location_id(judged: Judgement, rule: str) -> str:

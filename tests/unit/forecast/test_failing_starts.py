@@ -9,6 +9,8 @@ from msgspec.structs import replace
 from ha.admin.roll import cluster as roll_cluster
 from ha.attrd.msg import NODE_CHECK
 from ha.cib.language.acceptances import Acceptance, pair_name, pair_value
+from ha.cli.render.losses import loss_lines
+from ha.cli.render.screen import Screen
 from ha.client import nodes, resources
 from ha.client.check.shared_result import NodeCheck
 from ha.client.errors import ClientError
@@ -88,6 +90,17 @@ def test_the_later_members_of_a_group_stay_down_too(idle):
     loss = status_with(idle(resources=group), missing("app")).losses[0]
     down = {each.resource: each.reasons for each in loss.effects if each.is_problem}
     assert loss.survives is False and down["app"] == down["proxy"] == (missing("app"),)
+
+
+def test_a_group_that_starts_in_part_is_listed_by_its_members_and_no_colocation_is_blamed(idle):
+    services = {"web": {"group": {"ip": DUMMY, "proxy": DUMMY}}, "app": DUMMY}
+    cluster = idle(NODES, resources=services, constraints=[{"colocation": {"resource": "app", "with": "web"}}])
+    (home,) = next(each.nodes for each in cluster.status().resources if each.id == "app")
+    warnings = [missing("proxy", node) for node in NODES if node != home]
+    loss = next(each for each in status_with(cluster, *warnings).losses if each.node == home)
+    assert set(next(each.reasons for each in loss.effects if each.resource == "app")) == set(warnings)
+    row = " ".join(loss_lines([loss], Screen()))
+    assert "stopped: proxy, app; " in row and " ip" in row and "web" not in row
 
 
 def test_a_third_node_takes_over_after_the_failed_start(idle):
