@@ -9,7 +9,7 @@ from collections.abc import Iterable, Sequence
 from ha.cli.render import terminal
 from ha.cli.render.terminal import Cell, Styled
 from ha.client.problems import Problem
-from ha.client.rehearsal.model import DOWN, Case, ExpectationResult, Outcome, Recovery, Report
+from ha.client.rehearsal.model import DOWN, PARTIAL, Case, ExpectationResult, Outcome, Recovery, Report
 
 _SHORT_LIST = 8
 
@@ -17,7 +17,7 @@ _SHORT_LIST = 8
 def show_rehearsal(report: Report, *, everything: bool = False) -> None:
     """Print the cases, the assumptions and the verdict."""
     limit = None if everything else _SHORT_LIST
-    terminal.warn(*report.warnings)
+    terminal.warn(*(text for text in report.warnings if text != PARTIAL.text))
     plain = [] if everything else [case for case in report.cases if _is_plain_restart(case)]
     folded = {case.name for case in plain}
     losses = [case for case in report.cases if case.kind == "lose" and len(case.nodes) == 1]
@@ -152,6 +152,8 @@ def _show_verdict(report: Report, critical: Sequence[str], limit: int | None) ->
     else:
         text = f"the cluster does not recover fully from the loss of {_listed(critical, limit, ' or ')}"
     terminal.line(Styled("Passed: ", "good") if report.passed else Styled("Failed: ", "bad"), text)
+    if PARTIAL in report.problems:
+        terminal.line(Styled("Incomplete: ", "warning"), PARTIAL.text)
 
 
 def _has_unknown_outcome(report: Report) -> bool:

@@ -10,7 +10,12 @@ from ha.client.forecast.model import Outcome as Outcome
 from ha.client.forecast.model import Placement as Placement
 from ha.client.forecast.model import Recovery as Recovery
 from ha.client.forecast.record import DOWN as DOWN
-from ha.client.problems import Problem
+from ha.client.problems import Problem, warning
+
+PARTIAL = warning(
+    "rehearsal-partial", (), "ACLs may hide a part of the CIB from this user, and only the visible part was rehearsed",
+    "run it as root: ha rehearse",
+)  # fmt: skip
 
 
 class Reason(Struct, frozen=True):

@@ -15,7 +15,7 @@ from ha.client.forecast.baseline import Baseline
 from ha.client.problems import numbered, warning
 from ha.client.rehearsal.cases import Fault, resource_faults
 from ha.client.rehearsal.expectations import check_names, judge_line, losses_of, open_choices
-from ha.client.rehearsal.model import Case, Report
+from ha.client.rehearsal.model import PARTIAL, Case, Report
 from ha.client.rehearsal.pool import Pool
 from ha.client.rehearsal.source import Source, read_source, with_failing_starts
 from ha.config.form.tree import Form
@@ -90,6 +90,8 @@ def _report(source: Source, baseline: Baseline, cases: list[Case]) -> Report:
     survives = not any(case.is_problem for nodes, case in losses.items() if len(nodes) == 1)
     passed = all(each.passed for each in verdicts) if verdicts else survives
     problems = (*numbered(warning("input-warning", (), text) for text in source.warnings), *baseline.warnings)
+    if source.is_partial:
+        problems = (PARTIAL, *problems)
     return Report(
         passed=passed and not baseline.starts_nothing, nodes=baseline.machines, resources=baseline.resources,
         assumptions=(*source.assumptions, *baseline.assumptions), warnings=tuple(each.text for each in problems),

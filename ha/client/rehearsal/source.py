@@ -17,6 +17,7 @@ from ha.client.exit_codes import Exit
 from ha.client.forecast.baseline import rehearsable
 from ha.client.forecast.settings import Settings, read_settings
 from ha.client.rehearsal.fence_devices import fence_agents, fencing_of, fencing_status
+from ha.client.source.access import sees_whole_cib
 from ha.client.source.arbiter import read_arbiter
 from ha.client.source.cib import read_cib
 from ha.client.status.failing_starts import failing_starts, read_evidence
@@ -43,6 +44,8 @@ class Source(Struct, frozen=True):
     warnings: tuple[str, ...]
     is_live: bool = False
     """It is the running cluster, to which a form may have been applied."""
+    is_partial: bool = False
+    """ACLs may hide a part of the CIB from this user."""
 
 
 def read_source(root: Root, content: Form | bytes | None) -> Source:
@@ -51,16 +54,18 @@ def read_source(root: Root, content: Form | bytes | None) -> Source:
     is_live = is_running and not isinstance(content, bytes)
     expectations: tuple[Expectation, ...] = ()
     warnings: tuple[str, ...] = ()
-    replaced = None
+    replaced, is_partial = None, False
     if isinstance(content, Form):
         has_base = is_running or not changes.is_live()
         cib = _parsed(read_cib(root, changes.PROGRAM)) if has_base else Document.empty().root
+        is_partial = has_base and not sees_whole_cib(root, cib)
         merged, warnings = configuration.merge_form(root, content, cib, offline=not is_live)
         replaced = fencing_of(cib)
         cib[:] = [merged.configuration, *cib.iterfind("status")]
         expectations = tuple(merged.expectations)
     else:
         cib = _parsed(read_cib(root, changes.PROGRAM) if content is None else content)
+        is_partial = content is None and not sees_whole_cib(root, cib)
     edited = rehearsable(cib)
     nodes = _cluster_nodes(edited.root)
     if not nodes:
@@ -78,7 +83,7 @@ def read_source(root: Root, content: Form | bytes | None) -> Source:
     defined = (node for part in cib.iterfind("configuration") for node in defined_nodes(part))
     nodes += tuple(node.name for node in defined if node.kind == "remote")
     assumptions += (*assumed, *unknown)
-    return Source(edited.text(), settings, nodes, ids, expectations, tuple(assumptions), warnings, is_live)
+    return Source(edited.text(), settings, nodes, ids, expectations, tuple(assumptions), warnings, is_live, is_partial)
 
 
 def with_failing_starts(root: Root, source: Source) -> Source:

@@ -12,12 +12,14 @@ from ha.cli.ha.root_group import main
 from ha.cli.render.screen import Screen
 from ha.cli.render.status import status_lines
 from ha.client import changes
+from ha.client.rehearsal import run
 from ha.client.status.observations import Observations
 from ha.client.status.verdict import judge
 from ha.pe.view import view_of
 from tests.unit.cli.test_verdict import STOPPED_A, cluster, on
 from tests.unit.fake_node import running_node
 from tests.unit.pe.small_cib import NOW
+from tests.unit.rehearsal.test_rehearsal import PoolInThisProcess
 
 OPTIONS, NODES, ALL = 'kind="read" xpath="//crm_config"', 'kind="read" xpath="//nodes"', 'kind="read" xpath="/cib"'
 OWN = 'kind="write" reference="a"'
@@ -77,8 +79,9 @@ def test_a_lost_node_is_unclean_only_if_fencing_is_seen_to_be_enabled(denied, co
     assert [each.id for each in status(root).problems] == [f"{code}:n3"]
 
 
-def test_without_quorum_no_hidden_node_is_named_as_missing():
-    root = with_role([ALL, deny("//status")])
+@pytest.mark.parametrize("denied", ["//status", "//lrm"])
+def test_without_quorum_nothing_hidden_is_named_as_missing(denied):
+    root = with_role([ALL, deny(denied)])
     root.set("have-quorum", "0")
     (problem,) = status(root).problems
     assert (problem.code, problem.remedy) == ("no-quorum", "to see the cause, run as root: ha status")
@@ -114,3 +117,14 @@ def test_a_start_whose_result_is_hidden_is_no_failure(short_path, monkeypatch):
     assert (started.exit_code, "ACLs hide from this user whether a runs" in started.output) == (0, True), started.output
     assert any(call.startswith("start a") for call in node.calls)
     assert (restarted.exit_code, "ACLs hide" in restarted.output) == (4, True), restarted.output
+
+
+@pytest.mark.parametrize(("user", "is_partial"), [("team", True), ("root", False)])
+def test_a_rehearsal_of_a_part_says_so_after_its_verdict(user, is_partial, tmp_path, monkeypatch):
+    (file := tmp_path / "cib.xml").write_bytes(etree.tostring(with_role([ALL, deny("//primitive[@id='a']")])))
+    monkeypatch.setenv("CIB_file", str(file))
+    monkeypatch.setenv("CIB_user", user)
+    monkeypatch.setattr(run, "Pool", PoolInThisProcess)
+    done = CliRunner().invoke(main, ["rehearse"])
+    after_verdict = done.stdout.partition("Passed: ")[2]
+    assert (done.exit_code, "Incomplete: ACLs may hide" in after_verdict) == (0, is_partial), done.output
