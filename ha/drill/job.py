@@ -133,7 +133,7 @@ class Examination:
         }
 
     def _command_to_disable(self, unit: str) -> str:
-        return self._agents.command_to_disable(Agent("systemd", "", unit)) if unit else ""
+        return self._agents.command_to_disable(Agent("systemd", "", unit))
 
     def _starts_of(self, subject: Subject) -> Starts:
         names = (subject.resource.id, *subject.creators)
@@ -162,9 +162,11 @@ class Examination:
         if unit is not None and unit.load_state != "not-found":
             if unit.load_state != "loaded":
                 return Facts(unit_state=unit.load_state)
+            of_starters = filter(None, map(self._command_to_disable, unit.starters))
             return Facts(
                 unknown_accounts=unit.unknown_accounts(),
-                command_to_disable=self._agents.command_to_disable(agent) or self._command_to_disable(unit.parent),
+                command_to_disable=self._agents.command_to_disable(agent) or next(of_starters, ""),
+                failed_parts=unit.failed_parts,
                 unusable_units=unit.unusable,
                 mount_units=unit.mount_units,
                 unit_files=tuple(each for each in unit.files if is_below(each, ("/etc", "/run"))),

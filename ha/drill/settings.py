@@ -30,7 +30,7 @@ _LEFT_BEHIND = re.compile(
     r"|\.(sample|example)$|\.(dpkg-|ucf-|rpm)|-available$|^README"
 )
 _OF_ONE_NODE = re.compile(
-    r"^(ssh_host_|rndc\.|debian\.cnf|initiatorname)|snakeoil|\.(key|pub|db|jnl|lock|pid|log|state)$"
+    r"^(ssh_host_|rndc\.|debian\.cnf|initiatorname)|snakeoil\.pem$|\.(key|pub|db|jnl|lock|pid|log|state)$"
 )
 _OF_THE_SYSTEM = re.compile(
     r"/etc/?|/etc/(ssl|pki|systemd|security|network|NetworkManager|ppp|ufw|init|apt|alternatives|logcheck|ha\.d"

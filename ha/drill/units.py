@@ -33,10 +33,10 @@ _GENERATED = ("/run/systemd/system", "/run/systemd/transient", "/run/systemd/gen
 """The folders of the files that systemd and lrmd write."""
 _START_TIMES = ("InactiveExitTimestampMonotonic", "ActiveEnterTimestampMonotonic")
 _PROPERTIES = ",".join((
-    "Id", "LoadState", "ExecStartPre", "ExecStart", "EnvironmentFiles", "WorkingDirectory", "DynamicUser", "User",
-    "Group", "SupplementaryGroups", "FragmentPath", "SourcePath", "DropInPaths", "Wants", "WantedBy", "ActiveState",
-    "ConditionResult", "ConditionTimestampMonotonic", *_REQUIREMENTS, *_OWN_ROOT, *_BINDS, *_MADE_FOLDERS,
-    *_START_TIMES,
+    "Id", "LoadState", "ActiveState", "ConditionResult", "ConditionTimestampMonotonic", *_START_TIMES,
+    "ExecStartPre", "ExecStart", "EnvironmentFiles", "WorkingDirectory", *_OWN_ROOT, *_BINDS, *_MADE_FOLDERS,
+    "DynamicUser", "User", "Group", "SupplementaryGroups",
+    "FragmentPath", "SourcePath", "DropInPaths", "Wants", "WantedBy", "TriggeredBy", *_REQUIREMENTS,
 ))  # fmt: skip
 _NEEDED = re.compile(
     r"(ExecStart(?:Pre)?)=\{ path=(.+?) ; .* ignore_errors=no .*|(EnvironmentFile)s=(.+) \(ignore_errors=no\)"
@@ -72,8 +72,12 @@ class Unit(Struct, frozen=True):
     """The LoadState of each of `required` that cannot be started."""
     conditions: tuple[str, ...] = ()
     """The paths without which systemd skips its start."""
-    parent: str = ""
-    """For an instance of a template: the service of the same name that starts it, such as postfix.service."""
+    starters: tuple[str, ...] = ()
+    """The sockets and timers that start it. For an instance such as postfix@-.service, also postfix.service."""
+    parts: tuple[str, ...] = ()
+    """For a unit such as postfix.service: the instances that it starts."""
+    failed_parts: tuple[str, ...] = ()
+    has_failed: bool = False
     is_stopped: bool = False
     """It is not active, and that is not for an unmet condition."""
     start: Span | None = None
@@ -90,10 +94,14 @@ def read_units(root: Root, names: Collection[str], environment: Mapping[str, str
     units = _show(root, names, environment)
     # Devices and slices need no file, and a device may appear with a predecessor.
     required = {name for each in units.values() for name in each.required if not name.endswith((".device", ".slice"))}
-    others = _show(root, sorted(required), environment)
+    others = _show(root, sorted(required.union(*(each.parts for each in units.values()))), environment)
     unusable = {name: each.load_state for name, each in others.items() if each.load_state != "loaded"}
     return {
-        name: _with_conditions(replace(unit, unusable={x: unusable[x] for x in unit.required if x in unusable}))
+        name: replace(
+            _with_conditions(unit),
+            unusable={each: unusable[each] for each in unit.required if each in unusable},
+            failed_parts=tuple(each for each in unit.parts if others[each].has_failed),
+        )
         for name, unit in units.items()
     }
 
@@ -184,7 +192,9 @@ def _with_files_and_requirements(unit: Unit, values: Mapping[str, str]) -> Unit:
         unit,
         # fstab is the source of a mount unit, and the drop-ins in service.d belong to all services.
         files=tuple(each for each in files if os.path.basename(each) != "fstab" and "/service.d/" not in each),
-        parent=parent if "@" in unit.name and parent in words("WantedBy") else "",
+        starters=(*words("TriggeredBy"), *(each for each in words("WantedBy") if each == parent)),
+        parts=tuple(each for each in words("Wants") if each.startswith(unit.name.removesuffix(".service") + "@")),
+        has_failed=values.get("ActiveState") == "failed",
         required=tuple(words(*_REQUIREMENTS)),
         mount_units=tuple(each for each in words(*_REQUIREMENTS, "Wants") if each.endswith(".mount")),
     )

@@ -29,12 +29,14 @@ resources:
   reports: {{agent: "systemd:reports"}}
   legacy: {{agent: "lsb:legacy"}}
   mail: {{agent: "systemd:mail@main"}}
+  queue: {{agent: "systemd:queue"}}
   proxy: {{agent: anything, params: {{binfile: /opt/proxy, cmdline_options: infinity}}}}
 constraints:
   - location: {{resource: web, node: n1, score: 50}}
   - location: {{resource: reports, node: n1, score: 50}}
   - location: {{resource: legacy, node: n1, score: 50}}
   - location: {{resource: mail, node: n1, score: 50}}
+  - location: {{resource: queue, node: n1, score: 50}}
   - location: {{resource: proxy, node: n1, score: 50}}
 """
 SERVER = """import socket, sys
@@ -57,6 +59,10 @@ FILES = {
     "/etc/systemd/system/mail@.service": "[Unit]\nConditionPathExists=/etc/mail.rc\n[Service]\nExecStart=sleep 1d\n",
     "/etc/systemd/system/mail.service": f"[Unit]\nWants=mail@main.service\n{AT_BOOT}",
     "/etc/systemd/system/proxy.service": AT_BOOT,
+    "/etc/systemd/system/queue.service": "[Unit]\nWants=queue@main.service\n[Service]\nType=oneshot\n"
+    "RemainAfterExit=yes\nExecStart=true\n",
+    "/etc/systemd/system/queue@.service": "[Unit]\nPartOf=queue.service\n[Service]\nExecStart=sleep 1d\n",
+    "/etc/systemd/system/prepare.timer": "[Timer]\nOnCalendar=yearly\n[Install]\nWantedBy=timers.target\n",
     "/etc/mail.rc": "",
     "/opt/reports/reports.py": SERVER,
     "/var/reports/check": "#!/bin/sh\n",
@@ -99,6 +105,7 @@ FAULTS = {
     "file-missing:mail,n2,+etc+mail.rc": ("mv /etc/mail.rc .", "mv mail.rc /etc"),
     "enabled-at-boot:mail,type,n2": ("systemctl enable --no-reload mail", "systemctl disable --no-reload mail"),
     "enabled-at-boot:proxy,type,n2": ("systemctl enable --no-reload proxy", "systemctl disable --no-reload proxy"),
+    "enabled-at-boot:prepare,type,n2": tuple(f"systemctl {x} --no-reload prepare.timer" for x in ("enable", "disable")),
     "memory-too-small:shop,n2": (SMALL_MEMORY, "umount /proc/meminfo"),
 }  # fmt: skip
 """The command that plants each fault on n2, and its repair."""
@@ -155,7 +162,10 @@ def test_the_faults_of_a_standby_are_named_until_their_repair():
 
         cluster.run("n2", " && ".join((*(plant for plant, _ in FAULTS.values()), "systemctl daemon-reload")))
         cluster.run("n2", "until ss --listening --tcp --numeric | grep -q :8000; do sleep 0.1; done")
+        cluster.run("n1", "systemctl kill --signal KILL queue@main")
         found = drill(cluster)
+        assert "queue@main.service has failed on n1" in found.pop("daemon-failed:queue,n1")["text"]
+        cluster.run("n1", "systemctl restart queue@main")
         assert FAULTS.keys() <= found.keys() <= FAULTS.keys() | FOLLOWING
         assert all("n2" in each["text"] and "n2" in each["remedy"] for each in found.values())
         assert "the id 901 on n2 and 900 on n1" in found["account-differs:shop,n2"]["text"]

@@ -29,6 +29,7 @@ from ha.client.status.drills import EXCUSED, IN_ROLL, UNANSWERED
 from ha.client.status.model import Finding
 from ha.drill.model import Holdings, Listener, NodeFacts, Report, Use, is_below
 
+MAX_SUBJECTS = 20
 Door: TypeAlias = tuple[str, int]
 """An address and a TCP port."""
 
@@ -132,12 +133,15 @@ class Standby:
 
     def _taken_ports(self, here: Holdings, circumstances: Circumstances) -> Iterator[Problem]:
         harmless = {(each.protocol, each.address, each.port) for each in self.use.neighbours}
+        # A service that listens on its node's own address would take that of this node.
+        addresses = {theirs: own for own, theirs in shared_networks(self._here, self._there)}
+        wanted = [replace(each, address=addresses.get(each.address, each.address)) for each in self.use.listeners]
         for other in here.listeners:
             # The cluster knows about its own resources, and constraints may well keep them apart.
             is_of_cluster = other.service.partition(":")[0] in circumstances.services
             if is_of_cluster or (other.protocol, other.address, other.port) in harmless:
                 continue
-            if any(_collide(own, other) for own in self.use.listeners):
+            if any(_collide(own, other) for own in wanted):
                 port, program = f"{other.port}/{other.protocol}", other.program or "another program"
                 program += f" ({other.service})" if other.service else ""
                 cause = f"{program} has its port {port}, on which it listens on {self.reference}"
@@ -180,17 +184,17 @@ class Standby:
                 yield warning("file-missing", [*self._subjects, path], cannot_start(*self._subjects, cause), remedy)
 
     def _packages(self, here: Holdings, there: Holdings) -> Iterator[Problem]:
-        causes = []
+        causes = {}
         for name, theirs in there.versions.items() if here.package_manager == there.package_manager else ():
             if name not in here.versions:
-                causes.append(f"{name} is not installed, but {self.reference} has {theirs}")
+                causes[name] = f"{name} is not installed, but {self.reference} has {theirs}"
             elif is_older(here.versions[name], theirs):
-                causes.append(f"{name} has the version {here.versions[name]}, but {self.reference} has {theirs}")
+                causes[name] = f"{name} has the version {here.versions[name]}, but {self.reference} has {theirs}"
         if causes:
-            text = f"the packages of {self.name} on {self.node} are not as on {self.reference}: {first_few(causes)}"
-            yield warning(
-                "package-differs", self._subjects, text, self._then(f"install or upgrade them on {self.node}")
-            )
+            remedy = f"install or upgrade them on {self.node}"
+            text = f"the packages of {self.name} on {self.node} are not as on {self.reference}"
+            text += f": {first_few(list(causes.values()))}"
+            yield warning("package-differs", self._subjects, text, self._then(remedy), among=causes)
 
     def _settings(self, here: Holdings, there: Holdings) -> Iterator[Finding]:
         if not _has_same_versions(here, there) or here.package_manager != there.package_manager:
@@ -198,13 +202,15 @@ class Standby:
             return
         if self.use.settings and not self._has_one_key:
             yield self._not_compared("drill-keys-differ", "the nodes sign the digests of its files with different keys")
-        paths = (each for each in dict.fromkeys((*self.use.inputs, *self.use.settings, *self.use.named)))
-        found = [f"{path} {how}" for path in paths if (how := self._how_it_differs(path, here, there))]
+        paths = dict.fromkeys((*self.use.inputs, *self.use.settings, *self.use.named))
+        found = {path: f"{path} {how}" for path in paths if (how := self._how_it_differs(path, here, there))}
         if found:
-            text = f"the configuration of {self.name} on {self.node} is not as on {self.reference}: {first_few(found)}"
+            text = f"the configuration of {self.name} on {self.node} is not as on {self.reference}"
+            text += f": {first_few(list(found.values()))}"
             remedy = f"give those files on {self.node} the content, owner and mode that they have on {self.reference}"
             remedy = self._then(f"{remedy}, but keep a node's own name, address or number")
-            yield warning("configuration-differs", self._subjects, text, remedy)
+            # With the files among its subjects, an accepted warning counts again when a further one differs.
+            yield warning("configuration-differs", self._subjects, text, remedy, among=list(found)[:MAX_SUBJECTS])
 
     def _how_it_differs(self, path: str, here: Holdings, there: Holdings) -> str:
         own, theirs = here.files.get(path), there.files.get(path)

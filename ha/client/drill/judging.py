@@ -114,6 +114,10 @@ class Comparison:
             yield warning(
                 "unit-unusable", [name, node], self._cannot(f"{required}, which it requires, {fault}"), remedy
             )
+        for part in facts.failed_parts if self._site.is_running else ():
+            text = f"{part} has failed on {node}, which the monitor of {name} cannot see, because {unit} stays active"
+            remedy = f"run on {node}: systemctl restart {shlex.quote(part)}; and make that unit the resource's agent"
+            yield warning("daemon-failed", [name, node], text, self._then(remedy))
         if facts.fstab_line:
             point = self._site.subject.own_mount
             text = f"{node} also mounts {name} ({point}) by itself, and two mounts of one disk can destroy its data"
@@ -189,7 +193,7 @@ class Comparison:
             return "no other node shows that it can pass"
         if all(each.fate == "passed" or (each.code != outcome.code == codes.ERR_INSTALLED) for each in controls):
             return ""
-        return f"it also fails on {self.reference} under the same conditions"
+        return f"it also fails on {self.reference}, where the resource works, if it is isolated as in a drill"
 
     def _lacks_a_supply(self) -> bool:
         """Return True if the node may lack something that a control would still find on the reference."""

@@ -2,6 +2,7 @@
 """How the standby n2 may differ from n1, where the resource runs, and how the nodes may differ from each other."""
 
 import time
+from types import SimpleNamespace
 
 import pytest
 from msgspec.structs import replace
@@ -11,6 +12,7 @@ from ha.client.drill.model import Circumstances
 from ha.client.drill.nodes import compare_nodes
 from ha.client.drill.tasks import tasks_of
 from ha.client.drill.versions import is_older
+from ha.client.status.accepted import covers
 from ha.drill.model import Facts, HeldFile, Holdings, Interface, Listener, NodeFacts, Report, Use
 from ha.root import Root
 from tests.unit.drill.samples import MOUNT, after, cluster_of
@@ -39,10 +41,10 @@ def with_file(path, held):
 def drill(monkeypatch):
     """Return a function that drills a pair, and returns the result of n2. `blocked` has the silent addresses."""
 
-    def run(held=HELD, *, node=None, key="k", blocked=(), facts=None, **circumstances):
+    def run(held=HELD, *, use=USE, node=None, key="k", blocked=(), facts=None, **circumstances):
         def answer(name, plan):
             run.plans.append(plan)
-            own = {"n1": Facts(use=USE), "n2": facts or Facts()}[name]
+            own = {"n1": Facts(use=use), "n2": facts or Facts()}[name]
             return Report(
                 {"app": own}, key_id="k" if name == "n1" else key,
                 node=node_facts(1) if name == "n1" else node or node_facts(2),
@@ -107,6 +109,20 @@ def test_a_drop_in_that_only_the_standby_has_is_a_difference(drill):
     path = "/etc/systemd/system/app.service.d/small.conf"
     (problem,) = drill(with_file(path, HeldFile("c")), facts=Facts(unit_files=(path,))).problems
     assert problem.text.endswith(f"{path} is extra")
+
+
+def test_an_accepted_difference_does_not_cover_a_further_file(drill):
+    held = with_file("/etc/shop.conf", HeldFile("b"))
+    (first,) = drill(held).problems
+    (second,) = drill(replace(held, files=held.files | {"/etc/shop.pem": HeldFile()})).problems
+    acceptance = SimpleNamespace(id=first.id, subjects=first.subjects, causes=())
+    assert first.id == second.id and covers(acceptance, first) and not covers(acceptance, second)
+
+
+@pytest.mark.parametrize(("address", "found"), [("192.0.2.2", ["port-taken:app,n2,80+tcp"]), ("192.0.2.9", [])])
+def test_a_service_on_its_nodes_own_address_needs_that_of_the_standby(drill, address, found):
+    use = replace(USE, listeners=(replace(WEB, address="192.0.2.1"),))
+    assert ids(drill(replace(HELD, listeners=(replace(WEB, address=address),)), use=use)) == found
 
 
 def test_digests_under_different_keys_are_not_compared(drill):
