@@ -30,7 +30,7 @@ resources:
   legacy: {{agent: "lsb:legacy"}}
   mail: {{agent: "systemd:mail@main"}}
   queue: {{agent: "systemd:queue"}}
-  proxy: {{agent: anything, params: {{binfile: /opt/proxy, cmdline_options: infinity}}}}
+  proxy: {{agent: "ocf:lab:proxy"}}
 constraints:
   - location: {{resource: web, node: n1, score: 50}}
   - location: {{resource: reports, node: n1, score: 50}}
@@ -72,6 +72,14 @@ case $1 in
 start) start-stop-daemon -S -b -m -p /run/legacy.pid -x /usr/bin/python3 -- /opt/legacy.py 8002 ;;
 stop) start-stop-daemon -K -o -R 10 --remove-pidfile -p /run/legacy.pid ;;
 status) start-stop-daemon -T -p /run/legacy.pid ;;
+esac
+""",
+    "/usr/lib/ocf/resource.d/lab/proxy": """#!/bin/sh
+case $1 in
+meta-data) echo '<resource-agent><parameters/></resource-agent>' ;;
+start) start-stop-daemon -S -b -x /opt/proxy -- infinity ;;
+stop) start-stop-daemon -K -o -R 10 -x /opt/proxy ;;
+monitor) start-stop-daemon -T -x /opt/proxy || exit 7 ;;
 esac
 """,
     **{f"/usr/local/sbin/{program}": "#!/bin/sh\n" for program in ("modprobe", "fuser", "fsck")},

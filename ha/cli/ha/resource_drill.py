@@ -68,5 +68,5 @@ def _summary(done: Drill) -> str:
         return f"The drill is incomplete: no answer from {', '.join(done.failed_nodes)}."
     if not any(each.outcome == "ok" for each in (*done.results, *done.nodes)):
         return "Nothing was drilled."
-    is_partial = any(each.unchecked for each in (*done.results, *done.nodes))
+    is_partial = any(each.node and each.outcome == "unchecked" for each in (*done.results, *done.nodes))
     return f"The drill has found no problem{', but could not check everything' if is_partial else ''}."
