@@ -59,12 +59,20 @@ def read_node(root: Root, keys: Keys | None) -> NodeFacts:
 
 
 def _of_heartbeat(root: Root) -> tuple[Path, dict[str, object], set[str]]:
-    """Return the file, the settings that all nodes must share, and the interfaces of the links."""
+    """Return the file, the settings that all nodes must share, and the interfaces that it will need."""
     ha_cf = config.load(root)
     links = [each for each in ha_cf.media if each.kind not in ("ping", "serial")]
     has_one_port = all(each.port in (0, ha_cf.udpport) and each.bind_port in (0, ha_cf.udpport) for each in links)
     values: dict[str, object] = {"cluster": ha_cf.cluster, **({"udpport": ha_cf.udpport} if has_one_port else {})}
-    return root.ha_cf, values, {each.interface for each in links}
+    return root.ha_cf, values, set() if _is_loaded(root) else {each.interface for each in links}
+
+
+def _is_loaded(root: Root) -> bool:
+    """Return True if heartbeat has started with ha.cf as it is now. The status then shows a link that is down."""
+    try:
+        return root.ha_cf.stat().st_ctime < root.socket("heartbeat").stat().st_mtime
+    except FileNotFoundError:  # heartbeat is being restarted, and reads the file
+        return True
 
 
 def _of_corosync(root: Root) -> tuple[Path, dict[str, object], set[str]]:
