@@ -175,6 +175,36 @@ def test_dpkg_knows_a_program_under_both_of_its_paths():
     assert "/etc/dpkg/dpkg.cfg" in PACKAGES.configuration_files(["dpkg"])["dpkg"]
 
 
+SPEC = """Name: shop
+Epoch: 2
+Version: 1.0
+Release: 3
+Summary: shop
+License: MIT
+BuildArch: noarch
+%description
+%install
+mkdir -p %{buildroot}/opt/shop && touch %{buildroot}/opt/shop/run %{buildroot}/opt/shop/shop.conf
+%files
+/opt/shop/run
+%config(noreplace) /opt/shop/shop.conf
+"""
+
+
+@pytest.mark.skipif(not shutil.which("rpmbuild"), reason="it needs rpmbuild")
+def test_rpm_gives_the_same_answers(tmp_path):
+    (tmp_path / "shop.spec").write_text(SPEC)
+    (rpm := tmp_path / "rpm").write_text(f'#!/bin/sh\nexec {shutil.which("rpm")} --dbpath {tmp_path}/db "$@"\n')
+    rpm.chmod(0o755)
+    folders = [f"--define=_topdir {tmp_path}", f"--define=_tmppath {tmp_path}", f"--dbpath={tmp_path}/db"]
+    subprocess.run(["rpmbuild", "-bb", "--quiet", *folders, tmp_path / "shop.spec"], check=True)
+    subprocess.run([rpm, "--install", "--justdb", "--nodeps", *tmp_path.glob("RPMS/*/*.rpm")], check=True)
+    packages = Packages({"PATH": str(tmp_path)})
+    assert (packages.manager, packages.owners(["/opt/shop/run", "/etc/passwd"])) == ("rpm", {"/opt/shop/run": "shop"})
+    assert packages.versions(["shop", "absent"]) == {"shop": "2:1.0-3"}
+    assert packages.configuration_files(["shop", "absent"]) == {"shop": ["/opt/shop/shop.conf"]}
+
+
 @pytest.mark.parametrize(("totem", "file"), [
     ("crypto_hash: sha256", "authkey"), ("crypto_hash: sha256\nkeyfile: {}/other", "other"), ("", None),
 ])  # fmt: skip
