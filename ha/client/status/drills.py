@@ -125,7 +125,7 @@ def without_repaired(record: Record, checks: Mapping[str, NodeCheck]) -> Record:
 
     def is_repaired(found: Found) -> bool:
         check = checks.get(node_key(found.node))
-        if found.coded.code != MISSING_AGENT or check is None or check.checked_at_s <= found.at_s:
+        if found.coded.code != MISSING_AGENT or check is None or check.checked_at_s < found.at_s:
             return False
         return all(each.code != MISSING_AGENT for each in check.findings)
 

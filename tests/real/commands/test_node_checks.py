@@ -40,7 +40,8 @@ def test_an_agent_that_the_standby_lacks_is_a_warning_on_both_nodes_until_it_is_
     agent.rename(c.folder / "agent")
     (warning,) = wait_for(lambda: found(c, active, "agent"), "the other node knows", 120)
     assert (warning["severity"], warning["check"]) == ("warning", "readiness")
-    assert f"ocf:test:recorder is not installed on {standby}" in warning["text"]
+    # The first drill may find it before the check does, and has other words for it.
+    assert "ocf:test:recorder is not installed" in warning["text"] and f"on {standby}" in warning["text"]
     assert [each["id"] for each in found(c, standby, "agent")] == [f"agent:app,type,{standby}"]
     assert c.run(active, "ha", "status", "--check", check=False).returncode == 0
 

@@ -152,7 +152,7 @@ def test_a_finding_ends_without_a_drill(dc, text, options):
     assert dc.configure(text + HOURLY, **options).findings() == []
 
 
-@pytest.mark.parametrize(("later_s", "is_missing", "count"), [(1, False, 0), (1, True, 1), (0, False, 1)])
+@pytest.mark.parametrize(("later_s", "is_missing", "count"), [(1, False, 0), (1, True, 1), (-1, False, 1)])
 def test_a_later_check_of_the_node_ends_the_warning_about_an_agent(dc, later_s, is_missing, count):
     dc.facts["app", "n2"] = Facts(missing="gone")
     dc.refresh()
