@@ -117,7 +117,8 @@ FAULTS = {
     "memory-too-small:shop,n2": (SMALL_MEMORY, "umount /proc/meminfo"),
 }  # fmt: skip
 """The command that plants each fault on n2, and its repair."""
-FOLLOWING = {"memory-too-small:reports,n2", "memory-too-small:legacy,n2", "validation-failed:uplink,n2"}
+ALSO_POSSIBLE = {f"memory-too-small:{name},n2" for name in ("reports", "legacy", "nginx")}
+"""nginx has a worker for each processor."""
 
 
 def install(cluster):
@@ -174,7 +175,7 @@ def test_the_faults_of_a_standby_are_named_until_their_repair():
         found = drill(cluster)
         assert "queue@main.service has failed on n1" in found.pop("daemon-failed:queue,n1")["text"]
         cluster.run("n1", "systemctl restart queue@main")
-        assert FAULTS.keys() <= found.keys() <= FAULTS.keys() | FOLLOWING
+        assert FAULTS.keys() <= found.keys() <= FAULTS.keys() | ALSO_POSSIBLE
         assert all("n2" in each["text"] and "n2" in each["remedy"] for each in found.values())
         assert "the id 901 on n2 and 900 on n1" in found["account-differs:shop,n2"]["text"]
         assert "the version 1.9-1, but n1 has 1.10-1" in found["package-differs:shop,n2"]["text"]
