@@ -3,10 +3,11 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable
 from concurrent.futures import Future
 from threading import Thread
-from typing import TypeVar
+from typing import BinaryIO, TypeVar
 
 from ha.drill.model import is_below
 from ha.lib import proc
@@ -57,6 +58,11 @@ class FileSystems:
         if mount != "/":  # otherwise a symbolic link has led to another mount
             self._silent.add(mount)
         raise Silent(mount)
+
+
+def open_without_waiting(path: str) -> BinaryIO:
+    """Open a file for reading. It does not wait for a writer if the file has become a pipe."""
+    return open(path, "rb", opener=lambda name, flags: os.open(name, flags | os.O_NONBLOCK))
 
 
 def mount_points() -> list[str]:

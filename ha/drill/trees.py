@@ -8,7 +8,7 @@ import os
 import stat
 from collections.abc import Iterator
 
-from ha.drill.file_systems import FileSystems, Silent
+from ha.drill.file_systems import FileSystems, Silent, open_without_waiting
 from ha.drill.keys import DIGEST_LENGTH
 from ha.drill.model import Tree, is_below
 from ha.drill.places import real_mount
@@ -60,7 +60,7 @@ class _Walk:
             yield as_text(path), "special"
 
     def _of_file(self, path: str) -> str:
-        with open(path, "rb", opener=lambda name, flags: os.open(name, flags | os.O_NONBLOCK)) as file:
+        with open_without_waiting(path) as file:
             is_program = os.fstat(file.fileno()).st_mode & stat.S_IXUSR
             digest = self._keyed(os.fsencode(path) + (b"\0program " if is_program else b"\0file "))
             while data := file.read(_READ_BYTES):

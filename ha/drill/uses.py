@@ -23,7 +23,7 @@ from typing import NamedTuple, TypeVar
 from msgspec.structs import replace
 
 from ha.drill import ports, settings
-from ha.drill.file_systems import FileSystems, Silent
+from ha.drill.file_systems import FileSystems, Silent, open_without_waiting
 from ha.drill.model import Listener, Subject, Use, is_below
 from ha.drill.packages import PackageError, Packages
 from ha.drill.places import birth_ms, real_mount
@@ -251,8 +251,8 @@ class _Search:
 
 
 def head_of(path: str) -> bytes:
-    """Return the beginning of a file. It does not wait if the file has become a pipe."""
-    with open(path, "rb", opener=lambda name, flags: os.open(name, flags | os.O_NONBLOCK)) as file:
+    """Return the beginning of a file."""
+    with open_without_waiting(path) as file:
         return file.read(MAX_FILE_BYTES) or b""
 
 

@@ -49,5 +49,6 @@ class Findings(NamedTuple):
 
 
 def _shortened(lines: list[str]) -> list[str]:
-    more = len(lines) - MAX_NAMED
-    return lines[:MAX_NAMED] + [f"there are {more} more such warnings; to see them: ha status"] * (more > 0)
+    if len(lines) <= MAX_NAMED:
+        return lines
+    return [*lines[:MAX_NAMED], f"there are {len(lines) - MAX_NAMED} more such warnings; to see them: ha status"]

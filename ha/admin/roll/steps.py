@@ -68,9 +68,14 @@ class Steps:
     """Takes nodes through the steps of a job. All methods raise ClientError."""
 
     def __init__(
-        self, job: Job, cluster: LiveCluster, hosts: Hosts, report: Callable[[Event], None], clock: Clock = time,
+        self,
+        job: Job,
+        cluster: LiveCluster,
+        hosts: Hosts,
+        report: Callable[[Event], None],
+        clock: Clock = time,
         shown: Collection[str] = (),
-    ) -> None:  # fmt: skip
+    ) -> None:
         """`shown` has the warnings that the operator has seen already."""
         self._shown = set(shown)
         self._job, self._cluster, self._hosts, self._report, self._clock = job, cluster, hosts, report, clock

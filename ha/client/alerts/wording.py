@@ -95,9 +95,15 @@ def threat_notice(
 
 
 def _notice(
-    state: State, case: Case, headline: str, effect: str, duration: str, problems: Sequence[Problem],
-    evidence: Evidence, news: str = "",
-) -> Notice:  # fmt: skip
+    state: State,
+    case: Case,
+    headline: str,
+    effect: str,
+    duration: str,
+    problems: Sequence[Problem],
+    evidence: Evidence,
+    news: str = "",
+) -> Notice:
     cluster = evidence.status.cluster
     began = datetime.datetime.fromtimestamp(case.began_ms // 1000, datetime.UTC)
     # Of two with one id, that of the status is kept, because it has the reason and the remedy.

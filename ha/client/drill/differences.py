@@ -9,7 +9,6 @@ newer package is none, nor is a further file, nor another user id unless it owns
 
 from __future__ import annotations
 
-import re
 import shlex
 import time
 from collections.abc import Iterator, Mapping
@@ -28,6 +27,7 @@ from ha.client.problems import Problem, not_checked, warning
 from ha.client.status.drills import EXCUSED, IN_ROLL, UNANSWERED
 from ha.client.status.model import Finding
 from ha.drill.model import Holdings, Listener, NodeFacts, Report, Use, is_below
+from ha.drill.settings import pattern_of
 
 MAX_SUBJECTS = 20
 Door: TypeAlias = tuple[str, int]
@@ -55,8 +55,8 @@ class Standby:
 
     def _required_of(self, use: Use, supplies: Supplies) -> Use:
         """Return the use without the files that predecessors supply, or that are named after the reference."""
-        names = "|".join(re.escape(x) for x in (self.reference, self._there.host_name.partition(".")[0]) if x)
-        own_name = re.compile(rf"(?i)(?<![a-z\d])({names})(?![a-z\d])")
+        own_name = pattern_of((self.reference, self._there.host_name.partition(".")[0]))
+        assert own_name is not None
         skipped = (*supplies.mounts, *supplies.paths)
 
         def required(*paths: str) -> tuple[str, ...]:
@@ -120,14 +120,16 @@ class Standby:
                 yield warning("enabled-at-boot", [self.name, "type", node], text, remedy)
 
     def _accounts(self, here: Holdings, there: Holdings) -> Iterator[Problem]:
+        if self._facts.unknown_accounts:  # `Comparison` reports that the unit cannot start
+            return
         node, reference, causes = self.node, self.reference, []
         for account, theirs in there.ids.items():
-            if account not in here.ids and f"the {account}" not in self._facts.unknown_accounts:
+            if account not in here.ids:
                 causes.append(f"{node} lacks the {account}, which has the id {theirs} on {reference}")
             elif here.ids.get(account, theirs) != theirs and account in self.use.owners:
                 ids = f"the id {here.ids[account]} on {node} and {theirs} on {reference}"
                 causes.append(f"the {account}, which owns files in {self.use.owners[account]}, has {ids}")
-        if causes and not self._facts.unknown_accounts:
+        if causes:
             remedy = f"give the account on {node} the id that it has on {reference}, with useradd, usermod or groupmod"
             yield warning("account-differs", self._subjects, self._may_fail(causes[0]), self._then(remedy))
 

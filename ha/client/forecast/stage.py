@@ -156,9 +156,13 @@ class LossStage:
         return with_outcomes(case, outcomes)
 
     def _explained(
-        self, outcomes: list[Outcome], cib: EditedCib, lost: Collection[str], obstacles: Sequence[Problem],
+        self,
+        outcomes: list[Outcome],
+        cib: EditedCib,
+        lost: Collection[str],
+        obstacles: Sequence[Problem],
         failed: Sequence[FailingStart],
-    ) -> list[Outcome]:  # fmt: skip
+    ) -> list[Outcome]:
         if not any(each.result in DOWN or each.is_problem for each in outcomes):
             return outcomes
         judged = judge(cib.root, self._baseline.now_s)
@@ -185,7 +189,9 @@ def _notes_on(failed: Sequence[FailingStart], outcomes: Sequence[Outcome]) -> li
     explained = {reason.id for each in outcomes for reason in each.reasons}
     warnings = distinct(each.warning for each in failed if each.warning.id not in explained)
     notes = [f"a start fails during the recovery: {each.text}" for each in warnings[:MAX_NOTED_STARTS]]
-    return notes + [f"{len(warnings) - len(notes)} more starts fail"] * (len(warnings) > len(notes))
+    if len(warnings) > len(notes):
+        notes.append(f"{len(warnings) - len(notes)} more starts fail")
+    return notes
 
 
 def _reasons(

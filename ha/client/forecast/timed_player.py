@@ -10,6 +10,7 @@ from lxml.etree import _Element as Element
 
 from ha.cib.language.node_names import node_key
 from ha.cib.language.values import integer
+from ha.lrm.model.queue import STARTS
 from ha.pe.core.status.failcounts import base_name
 from ha.pe.simulate.cluster_player import ClusterPlayer
 from ha.pe.simulate.edited_cib import EditedCib
@@ -17,8 +18,6 @@ from ha.pe.simulate.play import Step
 
 Durations = Mapping[tuple[str, str], int]
 """The last measured milliseconds, by primitive and operation."""
-STARTS = ("start", "migrate_from")
-"""The operations that bring a resource onto a node."""
 FAILED_START = "failed start"
 
 

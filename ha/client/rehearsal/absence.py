@@ -15,10 +15,10 @@ from ha.client.forecast.baseline import Baseline, fencer_of
 from ha.client.forecast.convergence import Converged, Simulator, outcomes_of, unreachable_after
 from ha.client.forecast.outcomes import instances_by_id, reasons_of
 from ha.client.forecast.quorum import Survivors
-from ha.client.forecast.timed_player import STARTS
 from ha.client.rehearsal.model import Outcome
 from ha.client.source.arbiter import Arbiter
 from ha.config.name_lists import listed
+from ha.lrm.model.queue import STARTS
 from ha.pe.explain.recorded_run import judge
 from ha.pe.simulate.edited_cib import EditedCib
 

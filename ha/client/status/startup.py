@@ -36,9 +36,14 @@ UNCHECKED = not_checked("starting", (), "the cluster's state is checked when thi
 
 
 def read_start(
-    root: Root, cluster: Cluster, dc: State | None, reports: Mapping[str, MemberReport], peers: Nodes | None, *,
+    root: Root,
+    cluster: Cluster,
+    dc: State | None,
+    reports: Mapping[str, MemberReport],
+    peers: Nodes | None,
+    *,
     is_partial: bool,
-) -> Start | None:  # fmt: skip
+) -> Start | None:
     """Return the result of `start_of`. A cluster that is not starting costs no request while its DC answers."""
     node = root.node_name()
     own = next((each for name, each in reports.items() if node_key(name) == node), None)
@@ -64,9 +69,13 @@ def start_of(cluster: Cluster, state: State | None, peers: Nodes | None, *, is_p
         return None
     alive = {line.node for line in (peers.nodes if peers else ()) if line.state in ALIVE}
     return Start(
-        dc=state.dc, has_quorum=startup.has_quorum, reported=startup.reported, alive=tuple(sorted(alive)),
-        awaited=tuple(name for name in startup.awaited if name not in alive), wait_ms=startup.wait_ms,
-    )  # fmt: skip
+        dc=state.dc,
+        has_quorum=startup.has_quorum,
+        reported=startup.reported,
+        alive=tuple(sorted(alive)),
+        awaited=tuple(name for name in startup.awaited if name not in alive),
+        wait_ms=startup.wait_ms,
+    )
 
 
 def _was_read_too_early(cluster: Cluster, state: State) -> bool:
@@ -85,9 +94,14 @@ def while_starting(stored: Status, start: Start, own: str) -> Status:
     dc = next((each.name for each in nodes if node_key(each.name) == start.dc), start.dc or None)
     is_down = start.has_quorum and bool(reported) and not any(each.running for each in resources)
     return Status(
-        cluster=stored.cluster, quorum=start.has_quorum, dc=dc, nodes=nodes, resources=resources,
-        problems=(_problem(start, is_down=is_down),), cluster_layer=stored.cluster_layer,
-    )  # fmt: skip
+        cluster=stored.cluster,
+        quorum=start.has_quorum,
+        dc=dc,
+        nodes=nodes,
+        resources=resources,
+        problems=(_problem(start, is_down=is_down),),
+        cluster_layer=stored.cluster_layer,
+    )
 
 
 def _node(node: NodeStatus, start: Start, own: str) -> NodeStatus:
