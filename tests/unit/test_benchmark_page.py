@@ -43,15 +43,17 @@ def test_saved_sections_are_shown_beside_missing_ones(tmp_path):
     pages = render_pages({name: results.load(name) for name in SECTIONS})
     page = pages[HEADLINE_PAGE]
     assert "ONLY=scheduler" in pages[PARTS_PAGE] and "ONLY=scheduler" not in page
-    assert "| From the loss being seen to the last start | 2.00 s | 25.0 s | 0.08 |" in page
+    assert "| From the loss being seen to the last start | 2.00 s | 25.0 s | 0.08 |" in pages[PARTS_PAGE]
     assert "Not measured. Run `make benchmarks ONLY=idle`." in page
     assert page.count("One machine.") == 1
 
 
 def test_a_section_from_another_machine_names_it():
     gaps = {stack: {"restart": [1.0], "move": [1.0]} for stack in ("ours", "pacemaker")}
-    page = render_pages({"dc_loss": Result("First.", DC_LOSS), "service_gaps": Result("Second.", gaps)})[HEADLINE_PAGE]
-    assert page.index("First.") < page.index("## Loss of the DC") < page.index("## Restarts") < page.index("Second.")
+    pages = render_pages({"dc_loss": Result("First.", DC_LOSS), "service_gaps": Result("Second.", gaps)})
+    page = pages[HEADLINE_PAGE]
+    assert page.index("First.") < page.index("## Restarts") < page.index("Second.")
+    assert "First." not in pages[PARTS_PAGE]
 
 
 def test_the_page_names_every_benchmark_that_it_does_not_run_in_full():
@@ -89,8 +91,8 @@ def test_a_name_selects_a_section_or_some_of_its_cases():
 def test_sections_without_saved_figures_keep_their_text_and_their_machine():
     published = [(REPOSITORY / path).read_text() for path in (HEADLINE_PAGE, PARTS_PAGE)]
     assert list(render_pages(dict.fromkeys(SECTIONS), published).values()) == published
-    page = render_pages(dict.fromkeys(SECTIONS) | {"dc_loss": Result("Another.", DC_LOSS)}, published)[HEADLINE_PAGE]
-    before, after = (text.split("\n## ") for text in (published[0], page))
+    page = render_pages(dict.fromkeys(SECTIONS) | {"dc_loss": Result("Another.", DC_LOSS)}, published)[PARTS_PAGE]
+    before, after = (text.split("\n## ") for text in (published[1], page))
     (changed,) = (new for old, new in zip(before, after, strict=True) if old != new)
     assert changed.startswith("Loss of the DC") and "Another." in changed
 

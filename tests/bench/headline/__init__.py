@@ -16,5 +16,14 @@ SECTIONS = (
     "burst_power_off", "large_cluster", "remote_nodes", "workers", "scheduler", "commands", "large_files",
 )  # fmt: skip
 """The sections' module names, in the order of the pages."""
-PARTS = ("workers", "scheduler", "commands", "large_files")
-"""The sections that measure a single part of the product. They go to docs/internals/benchmarks.md."""
+PARTS = (
+    "on_corosync",
+    "dc_loss",
+    "burst_power_off",
+    "large_cluster",
+    "workers",
+    "scheduler",
+    "commands",
+    "large_files",
+)
+"""The sections that measure a single part or a rare case. They go to docs/internals/benchmarks.md."""

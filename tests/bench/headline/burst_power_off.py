@@ -16,7 +16,10 @@ def measure(run: Run) -> dict:
 
 
 def describe(figures: dict) -> tuple[str, list[Row]]:
-    method = "the same burst, but a host other than the DC loses its power when a quarter of the resources run."
+    method = (
+        "[the same burst](../benchmarks.md#a-burst-of-resources), but a host other than the DC loses its power when a "
+        "quarter of the resources run."
+    )
     return method, burst_rows(figures)
 
 

@@ -37,11 +37,9 @@ SUBJECTS = {
         "An address for a proxy",
         managers.Recipe(proxy_recipe, proxy_recipe.RESOURCE, is_database=False),
         PROXY_PACE,
-        "The recipe is [An address for a proxy](howto/proxy.md), and the client writes through the proxy to a backend "
-        "outside the cluster. keepalived has the same proxy on every host, and its default of one advertisement a "
-        "second. Its switchover is `systemctl stop keepalived`. It can also hand an address over by priority, with "
-        "two holders for a moment: it does so when the lost host returns, so that row shows this faster way. "
-        "Pacemaker ignores the recipe's HTTP check.",
+        "The recipe is [An address for a proxy](howto/proxy.md). keepalived sends one advertisement a second, and its "
+        "switchover is `systemctl stop keepalived`. When the lost host returns, keepalived hands the address over by "
+        "priority, which is faster but has two holders for a moment. Pacemaker ignores the recipe's HTTP check.",
         "keepalived",
         keepalived.running,
     ),
@@ -50,11 +48,9 @@ SUBJECTS = {
         managers.Recipe(postgresql_recipe, "postgresql-clone", preparation={"used": False}),  # as Patroni's
         DATABASE_PACE,
         "The recipe is [PostgreSQL](howto/postgresql.md). Patroni has Debian's template, with `ttl` 30 and `loop_wait` "
-        "10, and etcd on the same hosts. Like the recipe, it acknowledges no write without a replica: "
-        "`synchronous_mode_strict` is on, so a new primary waits until a replica follows it. Its client knows the "
-        "successor in advance, so no HAProxy or address adds a delay, and etcd's leader is never on the lost host. "
-        "Most of Patroni's gap is its `ttl`, which you can lower. It waits for that lease instead of fencing, and so "
-        "needs no fence device.",
+        "10. Like the recipe, it acknowledges no write without a replica: `synchronous_mode_strict` is on, so a new "
+        "primary waits until a replica follows it. Most of Patroni's gap is its `ttl`, which you can lower. It waits "
+        "for that lease instead of fencing, and so needs no fence device.",
         "Patroni",
         lambda: patroni.running(postgresql_recipe.service().connection),
     ),
@@ -138,16 +134,12 @@ def describe(figures: dict) -> list[str | list[Row]]:
         "a client keeps writing to a service on three hosts with systemd. It opens a new connection every "
         f"{PROXY_PACE.every_s * 1000:.0f} ms to the proxy, and every {DATABASE_PACE.every_s * 1000:.0f} ms to a "
         "database, with the timeouts of the recipe's page. A gap is the longest time between two acknowledged writes, "
-        f"so it includes that interval. Each cluster runs alone, through {rounds} rounds of a switchover and a power "
-        "cut of the primary's host. The cuts are spread over the period of each product's timers. Figures are medians "
-        "unless a row says otherwise, and a gap can differ by some tenths of a second between runs. "
-        "`ONLY=clients.proxy` or `ONLY=clients.proxy.ours` repeats a part.",
-        "All products have their default timeouts. Heartbeat and Pacemaker run the "
-        "same recipe and agents, and both fence: the stock `fence_apc` works a simulated power switch. **Its run time "
-        "is subtracted from the gap of both, so add that of your own device.** keepalived and Patroni do not fence. A "
-        "fenced host boots only after the service is back, as a real one takes a minute. Disks are in memory and the "
-        "databases are nearly empty, so a busy database takes longer under every product.",
-        "A switchover is `ha resource move`, `crm_resource --move` or `patronictl switchover`, typed on a host. "
+        f"so it includes that interval. Figures are medians of {rounds} rounds of a switchover and a power cut of the "
+        "primary's host, unless a row says otherwise. A gap can differ by some tenths of a second between runs.",
+        "All products have their default timeouts. Heartbeat and Pacemaker run the same recipe and agents, and both "
+        "fence. **The fence agent's run time is subtracted from the gap of both, so add that of your own device.** "
+        "keepalived and Patroni do not fence. Disks are in memory and the databases are nearly empty, so a busy "
+        "database takes longer under every product.",
         "A waiting client has sent its request before the power cut. The idle cost is the processor time of the whole "
         f"host over {measurement.IDLE_S} s without a client, with the agents and the server. It leaves out "
         "Heartbeat's hourly tests of fence devices and standbys. Debian's packages "

@@ -38,11 +38,9 @@ def monitor_ms(few: dict, many: dict, stack: str) -> float:
 
 def describe(figures: dict) -> tuple[str, list[Row]]:
     method = (
-        f"means for one host over {figures['seconds']} s, with all clusters running at the same time. Each resource is "
-        f"monitored every {MONITOR_INTERVAL_S} s. Memory is the distinct pages of the cluster's daemons. Processor "
-        "time is that of the whole host, with the agents. A monitor's cost is the difference between the first two "
-        "clusters, divided by the additional monitors. A first call is the wall time of a command after at least "
-        f"{PAUSE_S} s without one, as the median of the hosts. Pacemaker runs `crm_mon -1` in both rows."
+        f"means for one host over {figures['seconds']} s. Each resource is monitored every {MONITOR_INTERVAL_S} s. "
+        "Processor time is that of the whole host, with the agents. A first call is the wall time of a command after "
+        f"at least {PAUSE_S} s without one, as the median of the hosts. Pacemaker runs `crm_mon -1` in both rows."
     )
     clusters = figures["clusters"]
     rows = [

@@ -20,8 +20,8 @@ INTRODUCTION = (
     "to the ratio's left."
 )
 OTHER_PAGES = (
-    "The internals have [benchmarks of single parts](internals/benchmarks.md), and "
-    "[long runs](internals/long-runs.md) with injected faults."
+    "The internals have [details of the method and further benchmarks](internals/benchmarks.md), such as a large "
+    "cluster, and [long runs](internals/long-runs.md) with injected faults."
 )
 PARTS_INTRODUCTION = (
     "`make benchmarks` also writes this page. [Benchmarks](../benchmarks.md) describes the machine and the method."
@@ -30,9 +30,20 @@ HOSTS = "Hosts are network namespaces that share these cores."
 METHOD = (
     f"{HOSTS} Unless a section says otherwise, both stacks have their "
     "default timeouts and no fencing, Heartbeat has `takeover-grace=0`, and all resources use the same small shell "
-    "agent. Without fencing, the default takeover grace would add 23.5 s to a failover. Pacemaker's "
-    "`load-threshold` is raised, because the hosts share one load average and each would throttle itself. "
-    "Corosync runs at the highest ordinary priority, because several real-time ones can lock up two cores."
+    "agent. Without fencing, the default takeover grace would add 23.5 s to a failover."
+)
+METHOD_DETAILS = (
+    "Pacemaker's `load-threshold` is raised, because the hosts share one load average and each would throttle itself. "
+    "Corosync runs at the highest ordinary priority, because several real-time ones can lock up two cores.",
+    "In `clients`, each cluster runs alone, and the power cuts are spread over the period of each product's timers. "
+    "The fence agent is the stock `fence_apc`, which works a simulated power switch. A fenced host boots only after "
+    "the service is back, as a real one takes a minute. A switchover is `ha resource move`, `crm_resource --move` or "
+    "`patronictl switchover`, typed on a host. `ONLY=clients.proxy` or `ONLY=clients.proxy.ours` repeats a part.",
+    "The proxy's client writes to a backend outside the cluster. keepalived has the same proxy on every host. Patroni "
+    "has etcd on the same hosts, and etcd's leader is never on the lost one. Patroni's client knows the successor in "
+    "advance, so no HAProxy or address adds a delay.",
+    "In `idle`, all clusters run at the same time. Memory is the distinct pages of the cluster's daemons. A monitor's "
+    "cost is the difference between the first two clusters, divided by the additional monitors.",
 )
 OTHER_BENCHMARKS = {
     "Failover after other faults, and of other stacks; false alarms under stress": ("failover", "false_alarms"),
@@ -115,11 +126,13 @@ def render_pages(results: Mapping[str, Result | None], published: Sequence[str] 
     machines = Counter(result.machine for result in results.values() if result is not None)
     machine = _published_machine(published[0]) if kept else max(machines, key=machines.__getitem__, default="")
     headline = ["# Benchmarks", *map(_paragraph, (INTRODUCTION, OTHER_PAGES, f"{machine} {METHOD}".strip()))]
-    parts = ["# Benchmarks of single parts", PARTS_INTRODUCTION]
+    parts = ["# Benchmarks of single parts and rare cases", PARTS_INTRODUCTION]
     for name, result in results.items():
         (parts if name in PARTS else headline).extend(_section(name, result, machine, kept))
     others = [[what, ", ".join(f"`{name}`" for name in names)] for what, names in OTHER_BENCHMARKS.items()]
     parts += [
+        "## Details of the method",
+        *map(_paragraph, METHOD_DETAILS),
         "## Other benchmarks",
         "Run each as `python -m tests.bench.NAME`.",
         _table([["Subject", "Name"], *others]),
