@@ -19,6 +19,7 @@ from tests.machines.services import CLONED, GROUP
 from tests.machines.test_sites import make_a_site
 
 PAGE = REPOSITORY / "docs" / "howto" / "upgrading.md"
+CHANGELOG = REPOSITORY / "CHANGELOG.md"
 FILES_THAT_BOB_READS = "runuser -u bob -- grep -rlsa -D skip power /var/lib/heartbeat /var/log/heartbeat || true"
 WITHOUT_POWER_DETECTION = ("0.1.0", "0.2.0")
 
@@ -30,7 +31,7 @@ def await_fencing_status(cluster, text):
 
 
 def save_without_a_backup(cluster):
-    for _, command in steps(PAGE, "Saving the cluster first"):
+    for _, command in steps(CHANGELOG, "Saving a cluster of 0.1.0 or 0.2.0"):
         cluster.run_on_all(command)
     cluster.run_on_all("grep -q fence_apc saved.xml && tar -tf saved.tar.gz etc/ha.d/ha.cf")
 
@@ -58,8 +59,8 @@ def reload_one_at_a_time(cluster, release, layer="heartbeat"):
 
 
 def use_what_0_3_0_lacks(cluster):
-    """Leave settings in the CIB that release 0.3.0 does not know, except those that the page says to remove."""
-    (searching,) = blocks_below(PAGE, "Going back to release 0.3.0")
+    """Leave settings in the CIB that release 0.3.0 does not know, except those that the changelog says to remove."""
+    (searching,) = blocks_below(CHANGELOG, "Going back to 0.3.0")
     meta = "crm_resource --resource volume --meta"
     cluster.run("n1", "crm_attribute --name resource-drill-interval --update 1h")
     cluster.run("n1", f"{meta} --set-parameter preflight-same --parameter-value /etc/passwd")
@@ -68,7 +69,7 @@ def use_what_0_3_0_lacks(cluster):
 
 
 def go_back(cluster, release):
-    going_back, _ = blocks_below(PAGE, "Going back to the previous release")
+    (going_back,) = blocks_below(PAGE, "Going back to the previous release")
     (install, shown), (load, _) = going_back.session
     for name in cluster.nodes:
         shutil.copy(images.package(release), cluster[name].path("/root"))
