@@ -32,6 +32,17 @@ TO_THE_BUILT_IN_LAYER = (
     ("alpha", "crm_attribute --name maintenance-mode --delete"),
 )
 """Replaces Pacemaker and corosync at once. docs/howto/change-layer.md describes these steps in prose."""
+BACK_BY_HAND = (
+    ("alpha", "crm_attribute --name maintenance-mode --update true"),
+    ("alpha", "crm_resource --wait"),
+    ("every node", "systemctl stop pacemaker"),
+    ("every node", "ha commands restore"),
+    ("every node", "systemctl start pacemaker"),
+    ("alpha", "crm_resource --wait"),
+    ("alpha", "crm_mon -1r"),
+    ("alpha", "crm_attribute --name maintenance-mode --delete"),
+)
+"""The steps of "By hand", with the two changes that "Back by hand" names."""
 
 
 def install(cluster):
@@ -61,7 +72,7 @@ def test_a_running_cluster_swaps_its_manager_and_back_without_stopping_resources
         output = follow(cluster, steps(PAGE, "By hand"), ends_with_heartbeat=True)
         assert "replica" not in output.partition("The cluster would do")[2], "the plan leaves it alone"
         cluster.run(ALPHA, f"{rack} --update seven")
-        follow(cluster, steps(PAGE, "Back by hand"), ends_with_heartbeat=False)
+        follow(cluster, BACK_BY_HAND, ends_with_heartbeat=False)
         assert cluster.run(ALPHA, f"{rack} --query --quiet && {rack} --update eight") == "seven\n"
         follow(cluster, steps(PAGE, "By hand"), ends_with_heartbeat=True)
         assert cluster.run(ALPHA, f"{rack} --query --quiet") == "eight\n"

@@ -25,13 +25,32 @@ from tests.real.support.lab_cluster import LabCluster, LabHost, lab_running
 from tests.real.support.legacy_lab import why_no_lab
 from tests.real.support.waiting import wait_for
 
-PAGES = ("operations.md", "howto/nodes.md", "howto/addresses-and-keys.md", "howto/upgrading.md", "howto/backup.md")
+PAGES = ("operations.md", "howto/addresses-and-keys.md", "howto/upgrading.md", "howto/backup.md")
 TEST = "tests/peers/manual/test_operations.py"
 """A block is typed on the lab hosts if its comment names this test."""
 PROGRAMS = ("haproxy", "crm", "curl")
 KEYS = "/etc/ha.d/authkeys"
 REMARK = re.compile(r"(.+?)\s+# on ([\w, ]+?)( at once)?")
 """Matches the comment that says on which nodes a command of the page runs."""
+IN_PROSE = {
+    "Replacing a machine": ("ha cluster join invitation  # on n3", "systemctl enable --now heartbeat  # on n3"),
+    "Changing an address": (
+        "systemctl stop heartbeat  # on n3",
+        "ip address delete 10.77.0.3/24 dev eth0  # on n3",
+        "ip address add 10.77.0.33/24 dev eth0  # on n3",
+        "systemctl start heartbeat  # on n3",
+    ),
+    "Renaming a node": (
+        "systemctl stop heartbeat  # on n3",
+        "ha node delete n3  # on n1",
+        "ha resource set power-switch pcmk_host_list=n1,n2,web3  # on n1",
+        "ha node add web3  # on n1",
+        "hostnamectl set-hostname web3  # on n3",
+        "echo autojoin any >>/etc/ha.d/ha.cf  # on n3",
+        "systemctl start heartbeat  # on n3",
+    ),
+}
+"""The steps that "Changing the nodes without ssh" in howto/nodes.md describes without a block."""
 
 HAPROXY = f"""defaults
     mode http
@@ -64,15 +83,19 @@ def why_not() -> str:
     return f"not installed here: {', '.join(missing)}" if missing else why_no_lab()
 
 
-def told(section: str) -> Iterator[tuple[str, list[str], bool]]:
-    """Return (command, nodes, whether concurrently) for each command below the heading."""
+def _commands_below(section: str) -> list[str]:
     pages = (REPOSITORY / "docs" / name for name in PAGES)
     (page,) = (each for each in pages if re.search(rf"(?m)^#+ {section}$", each.read_text()))
     typed = [block for block in blocks_below(page, section) if TEST in block.reason]
     assert typed, f"{page.name}: no block below '{section}' names {TEST}"
-    for command in (command for block in typed for command in block.commands):
+    return [command for block in typed for command in block.commands]
+
+
+def told(section: str) -> Iterator[tuple[str, list[str], bool]]:
+    """Return (command, nodes, whether concurrently) for each command of the procedure."""
+    for command in IN_PROSE.get(section) or _commands_below(section):
         found = REMARK.fullmatch(command)
-        assert found, f"{page.name}: on which node? {command}"
+        assert found, f"{section}: on which node? {command}"
         yield found[1], found[2].split(", "), bool(found[3])
 
 
@@ -186,10 +209,10 @@ class Works:
         fenced = self.lab.shared / "fence-done-n3"
         wait_for(fenced.exists, "the dead machine is fenced", PATIENCE_S)  # else the new one would be
         self.new_machine("n3")
-        self.follow("Replacing a machine by hand")
+        self.follow("Replacing a machine")
 
     def change_an_address(self) -> None:
-        self.follow("Changing an address by hand")
+        self.follow("Changing an address")
 
     def move_to_another_network(self) -> None:
         for host in self.lab:
@@ -250,7 +273,7 @@ class Works:
             self.lab[node].write("/root/saved.xml", saved)
 
     def rename_a_node(self) -> None:
-        self.follow("Renaming a node by hand")
+        self.follow("Renaming a node")
 
 
 @contextlib.contextmanager
