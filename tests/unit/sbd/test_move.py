@@ -21,7 +21,6 @@ from ha.config.convert import older_cib
 from ha.lib.sbd.model import Usage
 from ha.lib.sbd.settings import PROGRAM, SbdSettings
 from ha.stonith.model.sbd_lease import SbdSetup
-from tests.documents import REPOSITORY, steps
 from tests.unit.sbd.test_local_facts import fill_proc, node_with
 
 NODES = ("n1", "n2", "n3")
@@ -186,10 +185,24 @@ def test_a_disk_is_unreadable_without_a_watcher_or_without_a_header(tmp_path):
     assert (setup.watchdog_s, layer.deadtime_ms) == (7, 11_000)
 
 
-def test_the_manual_shows_the_printed_steps():
+def test_the_steps_from_diskless_sbd_to_self_fencing():
     (diskless,) = adoption_findings(everywhere(DISKLESS), cib(WAIT), ())
-    shown = steps(REPOSITORY / "docs/howto/sbd.md", "Moving from Pacemaker")
-    assert [(f"on {where}", command) for where, command in shown] == list(diskless.steps)
+    one, every = "on one node", "on every node"
+    assert list(diskless.steps) == [
+        (one, "crm_attribute --name stop-all-resources --update true"),
+        (one, "crm_attribute --name stonith-watchdog-timeout --update 23s"),
+        (one, "crm_resource --wait"),
+        ("on every node, one at a time", "systemctl stop pacemaker"),
+        (every, "systemctl stop corosync"),
+        (every, "systemctl disable sbd"),
+        (every, r"printf '%s\n' '' 'watchdog_device /dev/watchdog' 'watchdog_timeout_ms 9000' >>/etc/ha.d/apphbd.cf"),
+        (every, "ha commands switch"),
+        (every, "systemctl start corosync"),
+        (every, "systemctl start pacemaker"),
+        (every, "until crmadmin --status $(crm_node --name) | grep -E 'S_IDLE|S_NOT_DC'; do sleep 2; done"),
+        (one, "ha fencing status"),
+        (one, "crm_attribute --name stop-all-resources --delete"),
+    ]
 
 
 def test_the_outage_fits_the_cluster():
