@@ -15,6 +15,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from ha.config.agent_metadata import Agent, AgentError
+from ha.lib.fence_packages import with_package
 from ha.lrm.model.metadata import heartbeat_metadata, lsb_metadata
 from ha.lrm.model.units import LISTED_SUFFIXES, resource_name, unit_metadata, unit_name
 from ha.root import Root
@@ -88,7 +89,7 @@ class AgentFiles:
         if path is not None and agent.agent_class == "stonith":
             return for_configuration(self._output([str(path)], stdin="action=metadata\n"))
         if not self.has(agent):
-            raise AgentError(f"agent {agent} is not installed on this node")
+            raise AgentError(with_package(f"agent {agent} is not installed on this node", agent.type))
         return self._generated_metadata(agent)
 
     def command_to_disable(self, agent: Agent) -> str:

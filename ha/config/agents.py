@@ -17,6 +17,7 @@ from ha.config.agent_cache import CachedAgentFiles
 from ha.config.agent_files import CLASSES, METADATA_TIMEOUT_S
 from ha.config.agent_metadata import Action, Agent, AgentError, Metadata, Parameter, read_metadata
 from ha.config.spelling import did_you_mean, nearest
+from ha.lib.fence_packages import with_package
 from ha.lrm.model.units import SUFFIXES as UNIT_SUFFIXES
 from ha.root import Root
 
@@ -134,7 +135,7 @@ class Catalog:
 
     def _read(self, agent: Agent) -> Metadata | AgentError:
         if not self.has(agent):
-            return AgentError(f"agent {agent} is not installed on this node")
+            return AgentError(with_package(f"agent {agent} is not installed on this node", agent.type))
         try:
             metadata = read_metadata(self._source.metadata_xml(agent).encode())
             variables = _VARIABLE.findall(self._source.script(agent)) if agent.agent_class == "ocf" else []

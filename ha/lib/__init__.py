@@ -5,6 +5,7 @@
     directives          the line syntax of ha.cf and similar files
     errors              the base of exceptions that carry a remedy
     escaping            makes users' text safe to print
+    fence_packages      the distribution's package that has a fence agent
     log_events          the events of the log, with their fields
     machine             the interface of a pure core: its events and its effects
     masking             the one rule for what is secret, and the function that masks it

@@ -35,6 +35,7 @@ from ha.client.source.durations import DurationError, parse_duration
 from ha.client.source.nodes import node_entries
 from ha.client.source.workers import ask
 from ha.lib.escaping import printable, printable_lines
+from ha.lib.fence_packages import with_package
 from ha.lib.machine import Message
 from ha.lrm.msg import GetMetadata, Metadata
 from ha.root import Root, RootError
@@ -329,7 +330,8 @@ class _Command:
         agent = self.options.agent
         path = find(AgentPlaces.choose(self.root).fence, agent)
         if path is None:
-            raise ClientError(Exit.NOT_INSTALLED, f"fence agent {agent} is not installed on this machine")
+            text = f"fence agent {agent} is not installed on this machine"
+            raise ClientError(Exit.NOT_INSTALLED, with_package(text, agent))
         try:
             return subprocess.run(
                 [str(path)], input="\n".join([*lines, ""]), capture_output=True, text=True, errors="replace",

@@ -14,6 +14,7 @@ from collections.abc import Collection, Mapping
 from pathlib import Path
 
 from ha.lib.environment.files import read_environment
+from ha.lib.fence_packages import with_package
 from ha.lib.masking import secrets_in
 from ha.root import Root
 from ha.runner.model import SHORTAGES, End, Job
@@ -139,6 +140,7 @@ class FenceAdapter:
         plugin = find_plugin(self._root, request.agent) if path is None else None
         if path is None and plugin is None:
             reason = f"fence agent {request.agent} was not found in {', '.join(map(str, self._places.fence))}"
+            reason = with_package(reason, request.agent)
             missing = FenceAgentResult(ok=False, rc=FAILURE, fate="not installed", reason=reason)
             return self._loop.finish(operation, missing)
         try:

@@ -12,6 +12,7 @@ from ha.cli.render import option_lists
 from ha.client.exit_codes import Exit
 from ha.config.agent_files import CLASSES, AgentFiles
 from ha.config.agent_metadata import Agent, AgentError
+from ha.lib.fence_packages import with_package
 from ha.runner.places import AgentPlaces, find, list_providers
 
 STANDARDS = ("lsb", "ocf", "service", "stonith", "systemd")
@@ -67,7 +68,7 @@ def agent_path(
     agent = Agent(agent_class, provider, agent_type)
     path = AgentFiles(session.root).path(agent)
     if path is None:
-        raise CommandError(code, f"agent {agent} is not installed on this node")
+        raise CommandError(code, with_package(f"agent {agent} is not installed on this node", agent_type))
     return path
 
 
