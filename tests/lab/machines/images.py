@@ -71,6 +71,9 @@ echo 'd /run/probe' >/etc/tmpfiles.d/lab.conf
 UNPACK = "mkdir /tmp/source && cd /tmp/source && tar -xf /lab/source.tar"
 OMIT_SITE = """{ [ ! -d init/site ] || echo 'mkdir "$1"' >init/site/build; }"""
 """Leaves the manual's site empty, which halves the time of `make deb`."""
+FORBID_EXECUTION = "mount -o remount,noexec /tmp"
+LONG_TMPDIR = "export TMPDIR=/srv/a-folder-with-a-long-name/for-temporary-files && mkdir -p $TMPDIR"
+"""The lab builds the working tree's packages as on hardened machines, with or without TMPDIR."""
 SOURCE = "/srv/source"
 MAKE_INSTALL = f"PIP_NO_INDEX=1 PIP_FIND_LINKS=/srv/wheels make -C {SOURCE} install"
 """Installs the working tree on a machine that has booted from `with_source`."""
@@ -96,11 +99,8 @@ def mirror() -> str:
 
 
 @functools.cache
-def debian(version: str = DEBIAN) -> Image:
-    """Return a minimal Debian with systemd, ssh, nginx, and the resource and fence agents. nginx starts at boot.
-
-    The fence agents of Debian 13 bring 900 MB of libraries, so it has only fence_apc unless HA_DEBIAN selects it.
-    """
+def minimal(version: str = DEBIAN) -> Image:
+    """Return Debian with only apt and the essential packages. It has no init, and cannot boot."""
 
     def bootstrap(layer: Path) -> None:
         namespaces = ["unshare", "--mount", "--pid", "--fork", "--kill-child"]
@@ -108,9 +108,22 @@ def debian(version: str = DEBIAN) -> Image:
             [*namespaces, "debootstrap", "--variant=minbase", CODE_NAMES[version], layer / "disk", mirror()], layer
         )
 
-    minimal = Image((cached(f"debian{version}", [mirror().encode()], bootstrap),), version)
+    return Image((cached(f"debian{version}", [mirror().encode()], bootstrap),), version)
+
+
+def with_package_lists(version: str) -> Image:
+    """Return the minimal Debian after `apt-get update`, on which apt can simulate installations."""
+    return minimal(version).extended(f"lists{version}", "apt-get update")
+
+
+@functools.cache
+def debian(version: str = DEBIAN) -> Image:
+    """Return a minimal Debian with systemd, ssh, nginx, and the resource and fence agents. nginx starts at boot.
+
+    The fence agents of Debian 13 bring 900 MB of libraries, so it has only fence_apc unless HA_DEBIAN selects it.
+    """
     agents = "fence-agents" if version in ("12", DEBIAN) else "fence-agents-apc"
-    return minimal.extended(f"system{version}", SYSTEM.replace("FENCE_AGENTS", agents))
+    return minimal(version).extended(f"system{version}", SYSTEM.replace("FENCE_AGENTS", agents))
 
 
 def with_packages(image: Image, *packages: str) -> Image:
@@ -201,7 +214,10 @@ def package(release: str = CURRENT, version: str = DEBIAN) -> Path:
     is_complete = (release, version) == (CURRENT, DEBIAN)
     if is_complete and (given := os.environ.get("HA_DEB")):
         return Path(given)
-    script = " && ".join([UNPACK, *([] if is_complete else [OMIT_SITE]), "make deb DIST=/lab"])
+    steps = [UNPACK, LONG_TMPDIR if is_complete else OMIT_SITE]
+    if release == CURRENT:
+        steps.append(FORBID_EXECUTION)
+    script = " && ".join([*steps, "make deb DIST=/lab"])
     name = f"deb-{release.replace('.', '')}-{version}"
     built = compiler(version).extended(name, script, {"source.tar": source(release)})
     (file,) = built.results.glob("*.deb")
@@ -263,6 +279,8 @@ def build_all() -> None:
         lambda: with_product(pacemaker()),
         lambda: with_source(first_release()),
         lambda: with_packages(debian(), "lintian"),
+        lambda: with_packages(debian(), "logrotate"),
+        lambda: [with_package_lists(version) for version in CODE_NAMES],
         lambda: with_packages(debian(), "ansible-core", "python3-apt"),
         lambda: with_product(with_packages(debian(), "msmtp-mta")),
         lambda: with_product(corosync()),

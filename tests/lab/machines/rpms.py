@@ -59,7 +59,8 @@ sed -i 's|secure_path=.*|secure_path={SECURE_PATH}|' /etc/sudoers"""
 @functools.cache
 def package(release: int = 1) -> Path:
     """Return the rpm that `make rpm` builds from the working tree, with the deb's environment and without the site."""
-    script = f"{images.UNPACK} && {images.OMIT_SITE}\n{FROM_THE_DEB}{MAKE} rpm RPM_RELEASE={release}"
+    script = f"{images.UNPACK} && {images.OMIT_SITE} && {images.FORBID_EXECUTION}\n"
+    script += f"{FROM_THE_DEB}{MAKE} rpm RPM_RELEASE={release}"
     inputs = {
         "source.tar": images.source(),
         "ha.deb": images.package().read_bytes(),
