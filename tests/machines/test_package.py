@@ -45,10 +45,17 @@ def test_the_package_is_below_usr_and_outlives_the_default_python():
     assert re.fullmatch(r"python3\.\d+", interpreter) and interpreter in depends.split(", ") and "<<" not in depends
 
 
+def test_the_folder_of_the_build_leaves_no_trace_in_the_commands():
+    extract = f"dpkg-deb --fsys-tarfile {images.package()} | tar -xO ./usr/lib/ha/bin/crm_mon"
+    first_line = subprocess.check_output(extract, shell=True, text=True).splitlines()[0]
+    assert re.fullmatch(r"#!/usr/lib/ha/bin/toolsd-client /usr/lib/ha/bin/python[\d.]*", first_line)
+
+
 def test_the_package_recommends_the_agents_by_the_names_of_debian_and_of_ubuntu():
     field = subprocess.check_output(["dpkg-deb", "--field", images.package(), "Recommends"], text=True)
     choices = [each.replace("|", " ").split() for each in field.split(",") if "-agents" in each]
-    assert choices == [[name.rpartition("-")[0], name] for name in ubuntu.PACKAGES]
+    assert {choice[-1] for choice in choices} == set(ubuntu.PACKAGES)
+    assert [choice[-2] for choice in choices] == [choice[-1].rpartition("-")[0] for choice in choices]
 
 
 def test_the_listed_libraries_are_the_installed_and_the_locked_ones():

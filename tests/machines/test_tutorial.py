@@ -15,17 +15,16 @@ from itertools import repeat
 
 import pytest
 
-from tests.documents import REPOSITORY, blocks, is_shown_by, rewrite
-from tests.lab.hosts import now, wait_until
+from tests.documents import REPOSITORY, blocks, rewrite
+from tests.lab.hosts import wait_until
 from tests.lab.machines import images, power_switch, ubuntu
 from tests.machines import services
 from tests.machines.cases import MAINLY_BUILT_IN
 from tests.machines.cluster import TIMEOUT_S, booted, deliver_package
+from tests.machines.reader import DEBIAN_12, true_output, with_logrotate
 from tests.real.support.false_alarms import assert_no_false_alarm
 
 PAGE = REPOSITORY / "docs" / "tutorial.md"
-REPEATED = ("curl ", "ha status")
-"""Commands that only read. The reader repeats them until the cluster has converged."""
 HOSTS = {"every node": ("n1", "n2", "n3"), "the libvirt host": ("n4",)}
 MOVING = ("virsh start", "ha node ")
 """The commands after which the page expects resources to move."""
@@ -44,23 +43,6 @@ start) switch olOn "${{2#n}}" ;;
 *) exit 1 ;;
 esac
 """
-
-
-def true_output(machine, command, shown):
-    """Run the command. Return `shown` if it is empty or matches, else the actual output."""
-    began = now()
-
-    def final_attempt():
-        done = machine.run(f"cd /root; exec 2>&1; {command}", input="", check=False, timeout=TIMEOUT_S)
-        done.stdout = done.stdout.replace("Cluster demo on corosync:", "Cluster demo:")
-        may_repeat = command.startswith(REPEATED) and now() - began < TIMEOUT_S
-        is_final = done.returncode == 0 and (not shown or is_shown_by(shown, done.stdout))
-        return None if may_repeat and not is_final else done
-
-    done = wait_until(final_attempt, 2 * TIMEOUT_S, every=0.5, what=command)
-    print(f"{machine}# {command}  ({now() - began:.1f} s)\n{done.stdout}", end="")
-    assert done.returncode == 0, f"{machine}: {command}\n{done.stdout}"
-    return shown if not shown or is_shown_by(shown, done.stdout) else done.stdout
 
 
 def follow(cluster, block, changes):
@@ -109,9 +91,14 @@ def check_power_off_detection(cluster):
 
 
 IMAGES = {
-    "heartbeat": images.debian,
-    "corosync": images.corosync,
-    "ubuntu": lambda: ubuntu.with_ubuntus_names(images.debian("12")),
+    "heartbeat": lambda: with_logrotate(images.debian()),
+    "corosync": lambda: with_logrotate(images.corosync()),
+    "ubuntu": lambda: ubuntu.with_ubuntus_names(with_logrotate(images.debian("12"))),
+}
+CHANGES = {
+    "heartbeat": DEBIAN_12 if images.DEBIAN == "12" else {},
+    "corosync": ON_COROSYNC | (DEBIAN_12 if images.DEBIAN == "12" else {}),
+    "ubuntu": {"resource-agents fence-agents-virsh": " ".join(ubuntu.PACKAGES)},
 }
 
 
@@ -129,7 +116,7 @@ def test_from_the_package_to_a_failover(variant):
             if block.file:
                 cluster["n1"].write(f"/root/{block.file}", block.text.replace("username:", "ipport: 22, username:"))
                 continue
-            session = follow(cluster, block, ON_COROSYNC if variant == "corosync" else {})
+            session = follow(cluster, block, CHANGES[variant])
             served += [output.strip() for command, output in session if command.startswith("curl ")]
             if session != block.session:
                 outdated.append((block, session))
