@@ -47,13 +47,14 @@ class Gap(NamedTuple):
 
 
 class Client:
-    def __init__(self) -> None:
+    def __init__(self, address: str = ADDRESS, port: int = 80) -> None:
+        self._server = (address, port)
         self.requests: list[tuple[float, str | None]] = []
         """When each request began, and the node that answered it."""
 
     def fetch(self) -> None:
         began = now()
-        with contextlib.closing(http.client.HTTPConnection(ADDRESS, 80, timeout=FETCH_TIMEOUT_S)) as connection:
+        with contextlib.closing(http.client.HTTPConnection(*self._server, timeout=FETCH_TIMEOUT_S)) as connection:
             try:
                 connection.request("GET", "/")
                 answer = connection.getresponse()
@@ -80,9 +81,9 @@ class Client:
 
 
 @contextlib.contextmanager
-def fetching(cluster: Cluster) -> Iterator[Client]:
+def fetching(cluster: Cluster, address: str = ADDRESS, port: int = 80) -> Iterator[Client]:
     """Keep fetching the page. It must be there at the beginning and at the end."""
-    client, ending = Client(), threading.Event()
+    client, ending = Client(address, port), threading.Event()
 
     def keep_fetching() -> None:
         with cluster.machines.network():

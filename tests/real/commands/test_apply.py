@@ -15,7 +15,7 @@ from ha.playground import layout
 from ha.runner import secrets
 from tests.real.support import cluster, forked_ha
 
-pytestmark = pytest.mark.heavy  # `make test` runs the README's commands
+pytestmark = pytest.mark.heavy
 
 
 def test_a_group_is_applied_deleted_and_restored() -> None:

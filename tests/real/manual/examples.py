@@ -22,7 +22,8 @@ from tests.real.support.forked_ha import run_line
 from tests.real.support.restoring import replace_configuration, section
 from tests.real.support.waiting import wait_for
 
-README = REPOSITORY / "README.md"
+SAMPLE = REPOSITORY / "docs/monitoring.md"
+"""The page that `make test` runs. Each of its commands starts a real process."""
 SYSTEM_AGENTS = {"Delay": "heartbeat/Delay", "Stateful": "heartbeat/Stateful", "ocf:pacemaker:ping": "pacemaker/ping"}
 """The agents of the examples that come from the system's packages, with their files."""
 BEYOND_THE_CIB = re.compile(r"\bha (playground|status|timeline|log|fencing|alert|web|config history|cluster (?!roll))")
@@ -36,7 +37,7 @@ def is_run(block: Block) -> bool:
 def marks_of(page: Path) -> list[pytest.MarkDecorator]:
     if any(block.is_left_to_release for block in blocks(page)):
         return [pytest.mark.release]
-    return [] if page == README else [pytest.mark.heavy]
+    return [] if page == SAMPLE else [pytest.mark.heavy]
 
 
 def pages(*, within: str = "", outside: tuple[str, ...] = ()) -> list:
@@ -109,7 +110,7 @@ def check_page(page: Path, spare: list[Terminal]) -> None:
             pytest.skip(f"needs the agent {name}")
     is_sharing = not BEYOND_THE_CIB.search(typed + prepared)
     is_new = not (is_sharing and spare)
-    terminal = Terminal(is_on_a_node="playground up" not in typed, may_fork=page != README) if is_new else spare.pop()
+    terminal = Terminal(is_on_a_node="playground up" not in typed, may_fork=page != SAMPLE) if is_new else spare.pop()
     with terminal.cleanup:
         if is_new and "playground up" not in typed + prepared:
             terminal.start_playground()

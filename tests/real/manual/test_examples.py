@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The examples of the README and the manual. Two large folders have files of their own, which run beside this one."""
+"""The examples of the manual. Two large folders have files of their own, which run beside this one."""
 
 import pytest
 
@@ -20,4 +20,4 @@ def test_sample_output_must_match_except_for_variable_parts() -> None:
     assert not is_shown_by("...\n  web   n3\n...\n", printed)
     assert is_shown_by("...\n  web   n3\n...\n", printed, any_node=True)
     assert not is_shown_by("DC n2, with quorum\n", printed)
-    assert "README.md" in [page.id for page in PAGES]
+    assert "docs/monitoring.md" in [page.id for page in PAGES]
