@@ -92,6 +92,7 @@ def test_installed_upgraded_and_removed_beside_pacemaker():
         assert n1("crm_mon") == "Pacemaker 1\n"
         rpm(cluster, "n2", f"--install {first}")
         cluster.run_on_all("! systemctl is-enabled heartbeat && ! systemctl is-active heartbeat")
+        assert n2("id --user hacluster && id --group hacluster").split() == ["189", "189"]
         assert "694/udp" in n2("firewall-offline-cmd --info-service=heartbeat-ha")
 
         assert n1(f"/usr/lib/ha/bin/python -c '{IS_AS_PACKAGED}'") == "True\nFalse\n"

@@ -80,6 +80,13 @@ def test_every_link_has_a_target(document: Path) -> None:
         assert target.exists() and (not anchor or anchor in anchors(target)), f"{path}#{anchor}"
 
 
+def test_the_manual_stays_short_enough_to_read() -> None:
+    pages = [page for page in (REPOSITORY / "docs").rglob("*.md") if page.parent.name != "internals"]
+    readme, *others = (len(page.read_text().split()) for page in (REPOSITORY / "README.md", *pages))
+    assert readme <= 850
+    assert readme + sum(others) <= 96_000
+
+
 def test_the_table_of_contents_has_every_page() -> None:
     contents = REPOSITORY / "docs" / "guide.md"
     pages = {str(page.relative_to(contents.parent)) for page in contents.parent.rglob("*.md") if page != contents}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The commands that change the owner or the settings of the watchdog. docs/howto/sbd.md shows them.
+"""The commands that change the owner or the settings of the watchdog.
 
 sbd's unit refuses a manual stop but is part of corosync's, so every such change stops corosync. Settings are appended
 to their files, where the last one counts.
