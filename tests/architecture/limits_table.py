@@ -18,7 +18,7 @@ outcome or an HTTP status.
 """
 
 CLOSED, REFUSED = "disconnected", "refused"
-HELD = "the oldest without a caller is dropped, else refused"
+HELD = "the oldest whose caller has gone is dropped, if there is one"
 
 # constant below `ha`, unit, what it bounds, what happens beyond
 LIMITS: dict[str, tuple[tuple[str, str, str, str], ...]] = {
@@ -29,7 +29,7 @@ LIMITS: dict[str, tuple[tuple[str, str, str, str], ...]] = {
         ("cib.model.query.MAX_XPATH_LENGTH", "characters", "an XPath", REFUSED),
         ("cib.model.query.MAX_XPATH_STEPS", "steps", "its tests, axes and unions", REFUSED),
         ("cib.model.query.MAX_XPATH_HITS", "elements", "an XPath's matches", REFUSED),
-        ("cib.model.acl_xpath.MAX_LEGS", "legs", "an ACL's XPath", REFUSED),
+        ("cib.model.acl_xpath.MAX_LEGS", "parts", "an ACL's XPath, split at `//`, `..` and unions", REFUSED),
         ("cib.core.callers.MAX_WAITING", "writes", "writes queued on a node", 'refused: "try again"'),
         ("cib.core.callers.MAX_HELD", "writes", "changes that wait for a fencing", HELD),
         ("cib.core.callers.MAX_HOLD_MS", "ms", "their wait", REFUSED),
@@ -67,7 +67,7 @@ LIMITS: dict[str, tuple[tuple[str, str, str, str], ...]] = {
         ("toolsd.model.CHECK_TIME_LIMIT_S", "s", "a node's configuration check", "killed, and retried"),
         ("toolsd.model.TIME_LIMIT_S", "s", "a rehearsal or a drill", "killed, and retried"),
         ("toolsd.core.CPU_PERCENT", "%", "the share of a core for each of the three", "the next run waits"),
-        ("client.check.shared_result.MAX_FINDINGS", "findings", "what a node shares of its check", "counted"),
+        ("client.check.shared_result.MAX_FINDINGS", "findings", "what a node shares of its check", "more are counted"),
     ),
     "Connections": (
         ("remote.model.frames.MAX_FRAME_BYTES", "bytes", "a remote host's message, with an agent's output", CLOSED),

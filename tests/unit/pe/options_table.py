@@ -71,7 +71,7 @@ warnings change no exit code. There is no warning for `{stamp}`, or for the opti
 PLACES = {
     "Attributes of `<cib>`": lists.CIB_ATTRIBUTES,
     "Meta attributes of a resource": lists.RESOURCE_META,
-    "Attributes of an operation": lists.OPERATION,
+    "Attributes or defaults of operations": lists.OPERATION,
     "Meta attributes or defaults of operations": lists.OPERATION_META,
     "Meta attributes of an alert": lists.ALERT_META,
     "Parameters of a fence device": lists.FENCE_DEVICE,
