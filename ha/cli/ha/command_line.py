@@ -8,7 +8,7 @@
 * The verb's own option is refused as another option's value. In a command that is passed on without `--`, it gets a
   warning, or is refused if it is meant to prevent the change. A --dry-run there would not do that.
 * A negative score, such as -100 or -INFINITY, is an operand and not an option.
-* A command in the words of pcs or crmsh is answered with the right one.
+* A command that does not exist is answered with the one that was probably meant.
 * A verb that would work on this cluster is refused while CIB_server or CIB_port addresses another.
 """
 
@@ -21,7 +21,7 @@ from itertools import takewhile
 
 import click
 
-from ha.cli.ha import foreign_words
+from ha.cli.ha import guesses
 from ha.cli.render import json_answer, terminal
 from ha.cli.render.json_answer import OPTION, OUTPUT_HELP
 from ha.client.source.cib_choice import require_local_cluster
@@ -81,11 +81,11 @@ def add_output_option(command: click.Command, path: tuple[str, ...]) -> None:
 def normalized(root: click.Context, arguments: Sequence[str]) -> list[str]:
     """Return the arguments of `ha` as click must see them. Raises click.UsageError or ClientError."""
     form, words = json_answer.split_option(arguments)
-    context, path = _find_verb(root, words)
+    context, path = guesses.find_verb(root, words)
     rest = words[len(path) :]
     json_answer.set_command(" ".join(("ha", *path)))
-    if answer := foreign_words.answer_to(words, len(path)):
-        raise UsageError(f"No such command {words[len(path)]!r}. ", f"Use: {answer}", context)
+    if remedy := guesses.remedy_for(context, path, rest):
+        raise UsageError(f"No such command {words[len(path)]!r}. ", remedy, context)
     if isinstance(context.command, click.Group):
         return words if rest or form is None else [*words, "--"]  # a short error instead of the whole help
     options, operands = _split(context.command, rest)
@@ -111,17 +111,6 @@ def _check_cluster(path: tuple[str, ...]) -> None:
         require_local_cluster()
     elif path[0] in ("commands", "playground") and path not in _REPLACED:  # the package's scripts run `ha commands`
         forget_other_cluster()
-
-
-def _find_verb(context: click.Context, words: Sequence[str]) -> tuple[click.Context, tuple[str, ...]]:
-    """Return a context for the innermost command that the first words name, and those words."""
-    path: tuple[str, ...] = ()
-    for word in words:
-        group = context.command
-        if not isinstance(group, click.Group) or (command := group.get_command(context, word)) is None:
-            break
-        context, path = click.Context(command, parent=context, info_name=word), (*path, word)
-    return context, path
 
 
 def _options(command: click.Command) -> dict[str, click.Option]:

@@ -12,6 +12,7 @@ import msgspec
 from click.core import ParameterSource
 
 from ha.cli.ha.failure import exit_on_error
+from ha.cli.ha.help_sections import Sections, write_sections
 from ha.cli.render import terminal
 from ha.cli.render.json_answer import OUTPUT_HELP
 from ha.client.source.durations import DurationError, parse_duration
@@ -35,8 +36,21 @@ class Duration(click.ParamType):  # type: ignore[type-arg, unused-ignore]
             self.fail(f"{value!r} is {error}", param, ctx)
 
 
-class Verbs(click.Group):
-    """A group that lists its verbs in the order of their definition, each with its whole first sentence."""
+class WholeSummaries(click.Group):
+    """A group whose help lists each verb with its whole first sentence, under the headings of `sections` if given."""
+
+    def __init__(self, *arguments: Any, sections: Sections | None = None, **options: Any) -> None:
+        super().__init__(*arguments, **options)
+        self._sections = sections
+
+    def format_commands(self, context: click.Context, formatter: click.HelpFormatter) -> None:
+        verbs = {name: self.get_command(context, name) for name in self.list_commands(context)}
+        shown = {name: verb.get_short_help_str(200) for name, verb in verbs.items() if verb and not verb.hidden}
+        write_sections(formatter, self._sections or {"Commands": shown}, shown)
+
+
+class Verbs(WholeSummaries):
+    """Such a group that lists its verbs in the order of their definition, and reports errors under its own name."""
 
     def invoke(self, context: click.Context) -> object:
         with exit_on_error(f"ha {self.name}"):
@@ -44,12 +58,6 @@ class Verbs(click.Group):
 
     def list_commands(self, context: click.Context) -> list[str]:
         return list(self.commands)
-
-    def format_commands(self, context: click.Context, formatter: click.HelpFormatter) -> None:
-        with formatter.section("Commands"):
-            verbs = {name: self.get_command(context, name) for name in self.list_commands(context)}
-            shown = {name: verb for name, verb in verbs.items() if verb is not None and not verb.hidden}
-            formatter.write_dl([(name, verb.get_short_help_str(200)) for name, verb in shown.items()])
 
 
 class Mode(msgspec.Struct, frozen=True):

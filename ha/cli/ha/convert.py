@@ -16,7 +16,7 @@ from msgspec.structs import asdict
 from ha.cib.io import pacemaker_schemas
 from ha.cib.language.xml_text import as_xml
 from ha.cli.conversion import INCOMPLETE, RESOURCE_D, fail, report, script_names, stonith_parameters, text_of
-from ha.cli.ha.conventions import warn_if_given
+from ha.cli.ha.conventions import WholeSummaries, warn_if_given
 from ha.cli.render import json_answer, terminal
 from ha.cli.render.xml_result import XmlResult
 from ha.client.errors import SourceError
@@ -38,7 +38,7 @@ _FORCE = click.option("--force", is_flag=True, help="Overwrite existing files.")
 _FORM = click.option("--output-as", type=click.Choice(("text", "json", "xml")), default="text", show_default=True)
 
 
-@click.group()
+@click.group(cls=WholeSummaries)
 def convert() -> None:
     """Convert configurations from Heartbeat, corosync and Pacemaker, and back to Pacemaker.
 
@@ -133,9 +133,10 @@ def cib(cib: str, directory: str | None, force: bool, output_as: str) -> None:
 @_FORCE
 @_FORM
 def attributes(cib: str, directory: str | None, force: bool, output_as: str) -> None:
-    """Write a script that restores the transient node attributes of a CIB, such as promotion scores.
+    """Save a CIB's transient node attributes for a migration by hand; `ha cluster adopt` does all steps.
 
-    Use it to migrate a cluster while its resources keep running. "-" is standard input.
+    The result is a script that restores them, such as promotion scores, so that the resources can keep running.
+    "-" is standard input.
 
     \b
     Example:
@@ -152,7 +153,9 @@ def attributes(cib: str, directory: str | None, force: bool, output_as: str) -> 
 @_FORCE
 @_FORM
 def pacemaker(cib: str, nodeids: tuple[str, ...], directory: str | None, force: bool, output_as: str) -> None:
-    """Convert this cluster's CIB for Pacemaker 2.1 or 3 on corosync. "-" is standard input.
+    """Convert this cluster's CIB for Pacemaker 2.1 or 3; on corosync, `ha cluster hand-back` does all steps.
+
+    The result is for Pacemaker on corosync. "-" is standard input.
 
     \b
     Example:

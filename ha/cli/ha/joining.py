@@ -76,8 +76,16 @@ _INVITATION = re.compile(rf"{re.escape(PREFIX)}[\w=-]+")
 @click.option("--output", type=click.Path(path_type=Path, dir_okay=False),
               help="Write it here, mode 0600, instead of to standard output.")  # fmt: skip
 def invite_command(prefix: str | None, output: Path | None) -> None:
-    """Print the invitation that `ha cluster join` takes: one line, which holds the cluster's keys and secrets.
+    """Print an invitation for a node; with ssh, use `ha cluster init --all` or `ha cluster add-node` instead.
 
+    \b
+    To create a cluster without ssh:
+      on the first node:  ha cluster init NAME --node n1=192.0.2.11 --node n2=192.0.2.12
+                          ha cluster invite --output invitation
+      on the others:      ha cluster join invitation
+      on every node:      systemctl enable --now heartbeat
+
+    The invitation is one line, which holds the cluster's keys and secrets.
     Treat it as a password. Its fingerprint is not secret: `ha cluster join` shows it for comparison.
     """
     invitation = own_invitation(Root.choose(prefix))
@@ -135,7 +143,10 @@ def join(
     file: str | None, host: str | None, fingerprint: str | None, bind: str | None, is_new: bool,
     self_name: str | None, prefix: str | None, dry_run: bool, force: bool,
 ) -> None:  # fmt: skip
-    """Make this machine a node, with the invitation in FILE (- is standard input) or from a node.
+    """Join by an invitation; with ssh, use `ha cluster init --all` or `ha cluster add-node` instead.
+
+    This machine becomes a node, with the invitation in FILE (- is standard input) or from a node. Without --force,
+    no file is replaced but Debian's example corosync.conf, and those of a node that changes its cluster layer.
 
     The node gets the cluster's settings, keys, stored secrets, check programs and certificates. A warning names each
     file that is left out, because it is too large or this machine has a different one.

@@ -102,7 +102,10 @@ add_verbs_of_0_3_0(keys)
 @_dry_run
 @root_option
 def generate(method: Method | None, output: str | None, force: bool, dry_run: bool, root: Root) -> None:
-    """Write an authkeys file with one new random key, mode 0600."""
+    """Write an authkeys file by hand; `ha cluster init` does that for a new cluster.
+
+    The file has one new random key, and mode 0600. To change the key of a running cluster, use `ha keys rotate`.
+    """
     generated = new_keys(method)
     key = generated.signing_key()
     if output == "-":
@@ -159,7 +162,10 @@ def list_keys(as_json: bool, root: Root) -> None:
 @_dry_run
 @root_option
 def add(method: Method | None, dry_run: bool, root: Root) -> None:
-    """Add a new random key, which is accepted but does not sign yet."""
+    """Add a new random key on this node; `ha keys rotate` does all steps on all nodes.
+
+    The key is accepted, but does not sign yet.
+    """
     key = key_file.add(root, method, dry_run=dry_run)
     number, method = key.number, key.method
     json_answer.add_fields(number=number)
@@ -176,9 +182,9 @@ def add(method: Method | None, dry_run: bool, root: Root) -> None:
 @_dry_run
 @root_option
 def use(number: int, dry_run: bool, root: Root) -> None:
-    """Sign with this key from now on.
+    """Sign with this key on this node; `ha keys rotate` does all steps on all nodes.
 
-    Every node must have it already.
+    Every node must have the key already.
     """
     former = key_file.use(root, number, dry_run=dry_run)
     if former == number:
@@ -196,9 +202,9 @@ def use(number: int, dry_run: bool, root: Root) -> None:
 @_dry_run
 @root_option
 def remove(number: int, dry_run: bool, root: Root) -> None:
-    """Refuse this key from now on.
+    """Refuse this key on this node; `ha keys rotate` does all steps on all nodes.
 
-    No node may still sign with it.
+    No node may still sign with the key.
     """
     key_file.remove(root, number, dry_run=dry_run)
     terminal.line(f"key {number} would be refused" if dry_run else f"key {number} is refused from now on")

@@ -9,10 +9,10 @@ from typing import Any
 import click
 
 from ha.cli.ha.command_line import load_command
-from ha.cli.ha.conventions import Verbs
+from ha.cli.ha.conventions import Verbs, WholeSummaries
 
 
-class LazyCommands(click.Group):
+class LazyCommands(WholeSummaries):
     def __init__(self, *, verbs: Mapping[str, tuple[str, str]], **options: Any) -> None:
         """`verbs` has the module and the function of each verb, in the order of the help."""
         super().__init__(**options)
@@ -38,4 +38,4 @@ class LazyCommands(click.Group):
 
 
 class LazyVerbs(LazyCommands, Verbs):
-    """Such a group with the help and the error messages of `Verbs`."""
+    """Such a group with the error messages of `Verbs`."""

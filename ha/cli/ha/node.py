@@ -21,4 +21,9 @@ VERBS = {
 
 @click.group(cls=LazyVerbs, verbs=VERBS, epilog=examples("ha node standby n1", "ha node online n1"))
 def node() -> None:
-    """Take nodes out of service and back, set their attributes, add and delete them."""
+    """Take nodes out of service and back, and set their attributes.
+
+    \b
+    To add a machine, use `ha cluster add-node`.
+    To remove one, use `ha cluster remove-node`.
+    """

@@ -124,7 +124,9 @@ def attribute(
 def add(
     names: tuple[str, ...], votes: int, remote: bool, force: bool, mode: Mode, root: Root, **connection: Any
 ) -> None:
-    """Add cluster nodes or remote nodes to the running cluster.
+    """Add a remote node, or only a cluster node's vote; to add a machine, use `ha cluster add-node`.
+
+    That command also sets the machine up, starts it and tests it. This one is a step of the way without ssh.
 
     A cluster node counts for quorum at once, even before it is started. It needs the cluster's authkeys, and an ha.cf
     with the line `autojoin any`: `ha cluster join --new` writes both. The command returns when the members have agreed,
@@ -163,7 +165,10 @@ def _check_options(names: tuple[str, ...], remote: bool, remote_options: dict[st
 @_names
 @changing_verb
 def delete(names: tuple[str, ...], mode: Mode, root: Root) -> None:
-    """Delete nodes, with their history and attributes.
+    """Delete a remote node, or only a cluster node's entry; to remove a machine, use `ha cluster remove-node`.
+
+    That command also moves the resources away, empties the machine and changes the keys. This one deletes the node
+    from the cluster's lists, with its history and attributes.
 
     A cluster node must be stopped or fenced first. It can come back only by `ha node add`. The command returns when the
     members have agreed, also with --no-wait. On corosync, remove the node from corosync.conf first.

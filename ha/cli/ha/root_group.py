@@ -13,6 +13,7 @@ import click
 from ha import __version__
 from ha.cli.ha import command_line
 from ha.cli.ha.failure import exit_on_error
+from ha.cli.ha.help_sections import write_sections
 from ha.cli.render import json_answer, terminal
 from ha.client.exit_codes import Exit
 from ha.client.source.delayed_writes import noting_delayed_writes
@@ -41,38 +42,52 @@ def _errors_recorded() -> Iterator[None]:
         raise
 
 
+SECTIONS = {
+    "Set up a cluster and its services": {
+        "cluster": ("ha.cli.ha.cluster", "cluster", "Create a cluster, add nodes, patch it and back it up."),
+        "apply": ("ha.cli.ha.plan", "apply", "Make a YAML file or a saved plan the configuration."),
+        "plan": ("ha.cli.ha.plan", "plan", "Show what a change would do, without making it."),
+        "agent": ("ha.cli.ha.agent", "agent", "List the installed agents, and their parameters."),
+        "fencing": ("ha.cli.ha.fencing", "fencing", "Configure and test fence devices, and fence by hand."),
+        "alert": ("ha.cli.ha.alert", "alert", "Send mail or call a webhook when attention is needed."),
+    },
+    "See what is going on": {
+        "status": ("ha.cli.ha.status_command", "status", "Show what runs where, what is wrong, and the remedy."),
+        "explain": ("ha.cli.ha.explain", "explain", "Explain why a resource runs where it does, or not at all."),
+        "timeline": ("ha.cli.ha.timeline", "timeline", "Show what happened in an incident, on all nodes."),
+        "log": ("ha.cli.ha.log", "log", "Show the log, and change what is logged."),
+        "problem": ("ha.cli.ha.problem", "problem", "List problems with their ids, and accept warnings."),
+        "web": ("ha.cli.ha.web", "web", "Serve the web console and the HTTP API."),
+    },
+    "Operate and change": {
+        "resource": ("ha.cli.ha.resource", "resource", "Create, list, start, stop, move and delete resources."),
+        "node": ("ha.cli.ha.node", "node", "Put nodes into standby or maintenance, and back."),
+        "constraint": ("ha.cli.ha.constraint", "constraint", "Control where resources run, and in which order."),
+        "option": ("ha.cli.ha.option", "option", "Show and set cluster options."),
+        "config": ("ha.cli.ha.config", "config", "Check, export, edit and restore the configuration."),
+    },
+    "Try without risk": {
+        "rehearse": ("ha.cli.ha.rehearse", "rehearse", "Show what the loss of each node or resource would do."),
+        "playground": ("ha.cli.ha.playground", "playground", "Run a whole cluster on this machine."),
+    },
+    "Rarely needed": {
+        "report": ("ha.cli.ha.report", "report", "Collect the evidence of an incident, without secrets."),
+        "membership": ("ha.cli.ha.membership", "membership", "Show why a node was declared dead, or go on without it."),
+        "keys": ("ha.cli.ha.keys", "keys", "Create and change the cluster's keys."),
+        "metrics": ("ha.cli.ha.metrics", "metrics", "Print metrics for a monitoring system."),
+        "commands": ("ha.cli.ha.commands", "commands", "Switch crm_mon and the other names to Heartbeat, or back."),
+        "supervisorctl": ("ha.cli.ha.supervisorctl", "supervisorctl", "List and restart this node's workers."),
+        "apphb": ("ha.cli.ha.apphb", "apphb", "Watch applications on this node, and show their state."),
+        "docs": ("ha.cli.ha.docs", "docs", "Write man pages and shell completion."),
+    },
+}
+"""The module, the function and the summary of each command, under the headings and in the order of the help."""
+
+
 class LazyGroup(click.Group):
     """A command group that imports a subcommand only when it is called, so that it loads no other's libraries."""
 
-    COMMANDS = {
-        "agent": ("ha.cli.ha.agent", "agent", "List the installed agents, and describe their parameters."),
-        "alert": ("ha.cli.ha.alert", "alert", "Send mail or call a webhook when something needs attention."),
-        "apphb": ("ha.cli.ha.apphb", "apphb", "Watch applications on this node, and show their state."),
-        "apply": ("ha.cli.ha.plan", "apply", "Make a YAML file or a saved plan the configuration."),
-        "cluster": ("ha.cli.ha.cluster", "cluster", "Create, start, patch and back up a cluster, or adopt one."),
-        "commands": ("ha.cli.ha.commands", "commands", "Switch crm_mon and the other names to Heartbeat, or back."),
-        "config": ("ha.cli.ha.config", "config", "Check, export, edit and restore the configuration."),
-        "constraint": ("ha.cli.ha.constraint", "constraint", "Control where resources run, and in which order."),
-        "docs": ("ha.cli.ha.docs", "docs", "Write man pages and shell completion."),
-        "explain": ("ha.cli.ha.explain", "explain", "Explain why a resource runs where it does, or not at all."),
-        "fencing": ("ha.cli.ha.fencing", "fencing", "Configure and test fence devices, and fence by hand."),
-        "keys": ("ha.cli.ha.keys", "keys", "Create and change the cluster's keys."),
-        "log": ("ha.cli.ha.log", "log", "Show the log, and change what is logged."),
-        "membership": ("ha.cli.ha.membership", "membership", "Show why a node was declared dead, or go on without it."),
-        "metrics": ("ha.cli.ha.metrics", "metrics", "Print metrics for a monitoring system."),
-        "node": ("ha.cli.ha.node", "node", "Put nodes into standby or maintenance; add and delete them."),
-        "option": ("ha.cli.ha.option", "option", "Show and set cluster options."),
-        "plan": ("ha.cli.ha.plan", "plan", "Show what a change would do, without making it."),
-        "playground": ("ha.cli.ha.playground", "playground", "Run a whole cluster on this machine."),
-        "problem": ("ha.cli.ha.problem", "problem", "List problems with their ids, and accept warnings."),
-        "rehearse": ("ha.cli.ha.rehearse", "rehearse", "Show what the loss of each node or resource would do."),
-        "report": ("ha.cli.ha.report", "report", "Collect the evidence of an incident, without secrets."),
-        "resource": ("ha.cli.ha.resource", "resource", "Create, list, start, stop, move and delete resources."),
-        "status": ("ha.cli.ha.status_command", "status", "Show what runs where, what is wrong, and the remedy."),
-        "supervisorctl": ("ha.cli.ha.supervisorctl", "supervisorctl", "List and restart this node's workers."),
-        "timeline": ("ha.cli.ha.timeline", "timeline", "Show what happened in an incident, on all nodes."),
-        "web": ("ha.cli.ha.web", "web", "Serve the web console and the HTTP API."),
-    }
+    COMMANDS = {name: row for section in SECTIONS.values() for name, row in section.items()}
 
     def main(self, args: Sequence[str] | None = None, *more: Any, **options: Any) -> Any:  # type: ignore[override, unused-ignore]
         with json_answer.answering(sys.argv[1:] if args is None else args):
@@ -87,7 +102,7 @@ class LazyGroup(click.Group):
             return super().invoke(context)
 
     def list_commands(self, context: click.Context) -> list[str]:
-        return sorted(self.COMMANDS)
+        return list(self.COMMANDS)
 
     def get_command(self, context: click.Context, name: str) -> click.Command | None:
         if name not in self.COMMANDS:
@@ -96,8 +111,7 @@ class LazyGroup(click.Group):
         return command_line.load_command(module, attribute, path=(name,))
 
     def format_commands(self, context: click.Context, formatter: click.HelpFormatter) -> None:
-        with formatter.section("Commands"):
-            formatter.write_dl([(name, self.COMMANDS[name][2]) for name in sorted(self.COMMANDS)])
+        write_sections(formatter, SECTIONS, {name: summary for name, (_, _, summary) in self.COMMANDS.items()})
 
 
 def _warn_of_delayed_write() -> None:
@@ -107,4 +121,13 @@ def _warn_of_delayed_write() -> None:
 @click.group(cls=LazyGroup)
 @click.version_option(__version__, prog_name="ha")
 def main() -> None:
-    """Set up, operate and inspect a Heartbeat cluster."""
+    """Set up, operate and inspect a Heartbeat cluster.
+
+    \b
+    From machines to a running service, as root on one of them:
+      ha cluster init NAME --all --node n1=192.0.2.11 --node n2=192.0.2.12
+      ha apply cluster.yaml
+      ha status
+
+    Every command has its own --help.
+    """

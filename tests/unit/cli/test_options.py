@@ -122,7 +122,7 @@ def test_a_paragraph_flows_and_an_example_stays_as_it_is() -> None:
     lines = man_page(manual("ha")).splitlines()
     assert ".br" not in lines
     assert any(line.startswith("Run it once") and line.endswith("are lost.") for line in lines)
-    assert lines[lines.index(".nf", lines.index(".SH HA CLUSTER")) + 1].startswith("On one machine:")
+    assert lines[lines.index(".nf", lines.index(".SH HA CLUSTER")) + 1].startswith("To create a cluster,")
 
 
 def test_man_pages_are_written(tmp_path: Path) -> None:
