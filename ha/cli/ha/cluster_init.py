@@ -83,7 +83,10 @@ def init(
     directives: Sequence[str], cib_file: Path | None, self_name: str | None, prefix: str | None, dry_run: bool,
     force: bool, timeout: float,
 ) -> None:  # fmt: skip
-    """Create cluster NAME: ha.cf, new keys, the first configuration, and the directories.
+    """Create cluster NAME, and with --all start it on all nodes.
+
+    A node gets ha.cf, new keys, the first configuration, and the directories. Without --force, no file is replaced but
+    Debian's example corosync.conf, and those of a node whose own cluster moves from corosync to the built-in layer.
 
     With --all, the command returns when all nodes run and have quorum. If it is interrupted, run it again. Without
     --all, it only writes the files of this node.
