@@ -15,9 +15,9 @@ from ha.corosync.io.conf import Conf
 from ha.heartbeat.model.ha_cf import HaCfError
 from ha.heartbeat.model.ha_cf_parser import parse
 from ha.lib.directives import directives
-from ha.lib.environment import syntax
+from ha.lib.environment.files import parse_file
 from ha.lib.environment.settings import KEY_LOCATION, value_of
-from ha.lib.saved_text import ConfigError, decoded, decoded_with_raw_bytes
+from ha.lib.saved_text import ConfigError, decoded
 
 DEFAULT_WEB_FILES = (f"{WEB_FOLDER}/certificate.pem", f"{WEB_FOLDER}/key.pem")
 
@@ -56,7 +56,7 @@ def variables(files: Mapping[str, bytes]) -> dict[str, str]:
     found: dict[str, str] = {}
     for path in ENVIRONMENT_FILES:
         try:
-            parsed = syntax.parse(decoded_with_raw_bytes(files.get(path, b""), path), path)
+            parsed = parse_file(files.get(path, b""), path)
         except ConfigError:
             continue
         found |= {each.name: each.value for each in parsed.assignments}

@@ -4,7 +4,7 @@
 Pacemaker gets them from its systemd unit. Heartbeat reads them itself, so they also apply under the init script, below
 a root directory, after a reload, and in commands that run an agent.
 
-syntax    the format, which is that of systemd's EnvironmentFile
+syntax    the format, which is that of systemd's EnvironmentFile, in our own files with `export` and comments
 files     which files are read, in which order, and which of their variables agents get
 settings  the PCMK_ settings that the workers honour, and how rmd passes them to workers that are not root
 

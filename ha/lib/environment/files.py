@@ -90,4 +90,13 @@ def read_file(path: Path) -> Parsed:
         return Parsed()
     except OSError as error:
         raise ConfigError(f"{path}: {error.strerror}") from error
-    return parse(decoded_with_raw_bytes(data, str(path), MAX_FILE_BYTES), str(path))
+    return parse_file(data, str(path))
+
+
+def parse_file(data: bytes, path: str) -> Parsed:
+    """Return what the file at `path` sets if it has this content. Raises ConfigError.
+
+    Only our own files may have a shell's forms. systemd reads the others too, and we must see the values that it sees.
+    """
+    text = decoded_with_raw_bytes(data, path, MAX_FILE_BYTES)
+    return parse(text, path, with_shell_forms=path.endswith(OWN_FILES))

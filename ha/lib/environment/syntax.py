@@ -3,6 +3,9 @@
 
 A value consists of any number of quoted parts, followed by unquoted text up to the end of the line. In that text,
 quotes and `#` are ordinary characters. Variables are not expanded.
+
+People write such a file as a shell script. So in a file that systemd does not read, two forms mean what they do in sh:
+`export` before an assignment, and a comment after the value.
 """
 
 from __future__ import annotations
@@ -16,6 +19,11 @@ _QUOTED = r"""'(?P<single>[^']*)(?P<single_end>'?)|"(?P<double>(?:[^"\\]|\\.?)*)
 _QUOTED_PART = re.compile(rf"[ \t]*(?:{_QUOTED})", re.DOTALL)
 _UNQUOTED_PART = re.compile(r"(?:[^\\\n]|\\.?)*", re.DOTALL)
 _LINE_START = re.compile(r"\s*(?:[#;][^\n]*|(?P<name>[^=\n]*)(?P<equals>=?))", re.ASCII)
+_BEFORE_COMMENT = re.compile(r"""(?:\\.|(?>'[^'\n]*'|"(?:[^"\\\n]|\\.)*"|[^\\\n]))*?(?=[ \t]#)""", re.DOTALL)
+"""Matches unquoted text up to a comment. The text may be a command line, in whose quotes `#` begins none."""
+_EXPORT = re.compile(r"export[ \t]+")
+_EXPANSION = re.compile(r"""(?>'[^']*'|\\.|"(?:[^"\\$`]|\\.)*"?|[^$`])*+[$`]""", re.DOTALL)
+_SECOND_ASSIGNMENT = re.compile(rf"""(?:'[^']*'|"[^"]*"|[^\s'"])*[ \t]+{_NAME.pattern}=""")
 _NOT_PASSABLE = re.compile("[\0\udc80-\udcff]")
 
 
@@ -32,7 +40,17 @@ class Parsed(Struct, frozen=True):
     """One sentence for each line that is ignored, or that probably does not do what its author meant."""
 
 
-def parse(text: str, source: str) -> Parsed:
+class _Value(Struct, frozen=True):
+    text: str
+    written: str
+    """The value with its quotes and backslashes."""
+    end: int
+    """The position after the value and its comment."""
+    doubt: str
+    """Why the value is probably not what its author meant, or ""."""
+
+
+def parse(text: str, source: str, *, with_shell_forms: bool = False) -> Parsed:
     """Return the assignments in their order. `text` has "\\n" as its line end, and `source` names the file."""
     assignments, mistakes = [], []
     position, line, counted = 0, 1, 0
@@ -44,33 +62,55 @@ def parse(text: str, source: str) -> Parsed:
             continue
         line, counted = line + text.count("\n", counted, start.start("name")), start.start("name")
         name, place = start["name"].rstrip(" \t"), f"{source}:{line}"
+        export = _EXPORT.match(name) if with_shell_forms else None
+        name = name[export.end() :] if export else name
         if not start["equals"]:
-            mistakes.append(f"{place}: the line is ignored: expected NAME=VALUE")
+            if not (export and all(map(_NAME.fullmatch, name.split()))):  # every variable is exported anyway
+                mistakes.append(f"{place}: the line is ignored: expected NAME=VALUE")
             continue
-        value, position, doubt = _value(text, position)
+        value = _value(text, position, with_comment=with_shell_forms)
+        position = value.end
         if not _NAME.fullmatch(name):
-            expected = "NAME=VALUE without `export`" if name.startswith("export") else "a variable's name before `=`"
+            expected = "NAME=VALUE without `export`" if _EXPORT.match(name) else "a variable's name before `=`"
             mistakes.append(f"{place}: the line is ignored: expected {expected}")
-        elif _NOT_PASSABLE.search(value):
+        elif _NOT_PASSABLE.search(value.text):
             mistakes.append(f"{place}: {name} is ignored: its value is not UTF-8 text")
+        elif export and (reason := _why_only_for_a_shell(value.written)):
+            mistakes.append(f"{place}: {name} is ignored: {reason}")
         else:
-            assignments.append(Assignment(name, value, place))
-            mistakes += [f"{place}: {name} {doubt}"] if doubt else []
+            assignments.append(Assignment(name, value.text, place))
+            mistakes += [f"{place}: {name} {value.doubt}"] if value.doubt else []
     return Parsed(tuple(assignments), tuple(mistakes))
 
 
-def _value(text: str, position: int) -> tuple[str, int, str]:
-    """Return the value that begins at `position`, the position of its end, and what is doubtful about it or ""."""
-    value, doubt = "", ""
+def _why_only_for_a_shell(written: str) -> str:
+    """Return why the value of an `export` line would be wrong if it were taken as it is written, or ""."""
+    if _EXPANSION.match(written):
+        return "nothing is expanded here; write the value itself, in single quotes if it has `$` or a backquote"
+    if _SECOND_ASSIGNMENT.match(written):
+        return "its line sets several variables; give each its own line"
+    return ""
+
+
+def _value(text: str, start: int, *, with_comment: bool) -> _Value:
+    """Return the value that begins at `start`. With `with_comment`, a blank and `#` end it."""
+    value, doubt, position = "", "", start
     while quoted := _QUOTED_PART.match(text, position):
         position = quoted.end()
         value += quoted["single"] or re.sub(r'\\(?:\n|\Z|(["\\`$]))', r"\1", quoted["double"] or "")
         if not (quoted["single_end"] or quoted["double_end"]):
             doubt = "lacks its closing quote, so its value includes the rest of the file"
-    rest = _UNQUOTED_PART.match(text, position)
-    assert rest is not None
-    if re.search(r"[ \t]#", rest[0]):
-        doubt = "has a comment on its line, which becomes part of the value"
+    if with_comment and (rest := _BEFORE_COMMENT.match(text, position)):
+        comment = text[rest.end() :].partition("\n")[0]
+        end = rest.end() + len(comment)
+        if re.match(r"[ \t]#+[^\s#]", comment):  # it may be the rest of a password
+            doubt = "ends before `#`; quote the value if the rest belongs to it, or else put a space after `#`"
+    else:
+        rest = _UNQUOTED_PART.match(text, position)
+        assert rest is not None
+        end = rest.end()
+        if not with_comment and re.search(r"[ \t]#", rest[0]):
+            doubt = "has a comment on its line, which becomes part of the value"
     # Each match is an escaped character, or the blanks at the end. Escaped blanks stay.
     value += re.sub(r"\\(?:\n|\Z|(.))|(?<![ \t])[ \t]+\Z|(?<=\\[ \t])[ \t]+\Z", r"\1", rest[0].lstrip(" \t"))
-    return value, rest.end(), doubt
+    return _Value(value, text[start : rest.end()], end, doubt)

@@ -65,7 +65,7 @@ def node() -> Iterator[TestCluster]:
         for name, script in AGENTS.items():
             write(root.path(f"/{name}"), f"{SHOW}{script}\n", 0o755)
         write(root.path("/etc/default/pacemaker"), f"https_proxy={PROXY}\n", 0o600)
-        write(root.path("/etc/default/heartbeat"), f"region=west\nexport http_proxy={PROXY}\n", 0o600)
+        write(root.path("/etc/default/heartbeat"), f"region=west\nhttp-proxy={PROXY}\n", 0o600)
         for worker in ("lrmd", "stonithd"):
             restart(c, worker)
         c.settle()

@@ -10,8 +10,10 @@ from pathlib import Path
 
 import pytest
 
+from ha.admin.node_copy import named
 from ha.lib.environment import settings
 from ha.lib.environment.files import MAX_FILE_BYTES, read_environment
+from ha.lib.ssh import Login
 from ha.remote.io.key import key_path
 from ha.root import Root
 from ha.runner.places import SYSTEM_PATH, agent_environment
@@ -112,3 +114,19 @@ def test_the_start_state_is_read_only_when_the_node_starts(tmp_path: Path) -> No
     node_with(tmp_path, {"default/heartbeat": "PCMK_node_start_state=online"})
     settings.pass_to_workers(root, is_node_start=False)
     assert settings.state_at_start() == "standby"
+
+
+@pytest.mark.parametrize("folder", ["default", "sysconfig"])
+def test_every_reader_takes_export_and_comments_in_our_own_file(tmp_path: Path, folder: str) -> None:
+    text = "export HA_SSH_USER=admin\nHA_SSH=ssh -p 2222 # the other sshd\n"
+    root = node_with(tmp_path, {f"{folder}/heartbeat": text})
+    variables = {"HA_SSH_USER": "admin", "HA_SSH": "ssh -p 2222"}
+    assert Login.read(root) == Login("ssh -p 2222", "admin")
+    assert agent_environment(root, "n1").items() >= variables.items()
+    assert named.variables({f"/etc/{folder}/heartbeat": text.encode()}) == variables
+
+
+@pytest.mark.parametrize("name", ["pacemaker", "sbd"])
+def test_a_file_that_systemd_reads_keeps_its_syntax(tmp_path: Path, name: str) -> None:
+    root = node_with(tmp_path, {f"default/{name}": "export A=1\nB=2 # why\n"})
+    assert read_environment(root).variables == {"B": "2 # why"}

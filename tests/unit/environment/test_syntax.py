@@ -51,3 +51,39 @@ def test_a_mistake_is_named_by_its_line_and_without_the_value(line: str, value: 
     assert [each.value for each in parsed.assignments] == ["two\nlines", *([value] if value else [])]
     (text,) = parsed.mistakes
     assert text.startswith("file:4: ") and mistake in text and "secret" not in text
+
+
+@pytest.mark.parametrize(
+    ("text", "variables"),
+    [
+        *CASES,
+        ("export A=b\n  export\tB='c d'\nexport=1\nexported=2", {"A": "b", "B": "c d", "export": "1", "exported": "2"}),
+        ("A=b\nexport A B", {"A": "b"}),
+        ("export A='$b' # $c\nexport B=\"\\$b\"", {"A": "$b", "B": "$b"}),
+        ("A=ssh -p 2222\nexport B=ssh -o Port=22", {"A": "ssh -p 2222", "B": "ssh -o Port=22"}),
+        ("A=ssh -p 2222  # it's the jump host \\\nB=1", {"A": "ssh -p 2222", "B": "1"}),
+        ('A="ssh -p 2222"\t# why\nB= # none\nC=#1', {"A": "ssh -p 2222", "B": "", "C": "#1"}),
+        ("A=ssh -i 'key # 2' # why\nB=a \\# b\nC=a\\ #b", {"A": "ssh -i 'key # 2'", "B": "a # b", "C": "a #b"}),
+        ("A=it's # why\nB=a\\\n b # gr\udcf6\udcdfe", {"A": "it's", "B": "a b"}),
+    ],
+)
+def test_our_own_file_may_have_export_and_comments(text: str, variables: dict[str, str]) -> None:
+    parsed = parse(text, "file", with_shell_forms=True)
+    assert ({each.name: each.value for each in parsed.assignments}, parsed.mistakes) == (variables, ())
+
+
+@pytest.mark.parametrize(
+    ("line", "values", "mistake"),
+    [
+        ("export A=$secret", [], "nothing is expanded"),
+        ('export A="a:${secret}"', [], "nothing is expanded"),
+        ("export A=`secret`", [], "nothing is expanded"),
+        ("export A=secret B=2", [], "several variables"),
+        ("A=my #secret", ["my"], "quote the value"),
+    ],
+)
+def test_a_doubtful_line_of_a_shell_is_named(line: str, values: list[str], mistake: str) -> None:
+    parsed = parse(line, "file", with_shell_forms=True)
+    assert [each.value for each in parsed.assignments] == values
+    (text,) = parsed.mistakes
+    assert mistake in text and "secret" not in text
