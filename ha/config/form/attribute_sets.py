@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from ha.cib.language.option_sets import BOOTSTRAP_SET
@@ -24,6 +24,7 @@ from ha.config.form.fields import (
     mapping_of,
 )
 from ha.config.form.preserved import is_record
+from ha.lib.masking.names import is_secret_name
 from ha.runner.secrets import MAGIC
 
 _DATE_UNITS = "years months weeks days hours minutes seconds monthdays weekdays yearsdays weekyears moon"
@@ -104,7 +105,13 @@ def pair_draft(name: str, item: Item) -> Draft:
     """Return the pair for `name: item`."""
     if not isinstance(item.value, dict):
         return text_pair(name, item.text(), item)
-    entries = item.entries([key for key in _PAIR.keys if key != "name"])
+    known = [key for key in _PAIR.keys if key != "name"]
+    unknown = [node for key, node in item.value.items() if key not in known]
+    # An unquoted password in braces is a mapping, and the message for an unknown key would print it.
+    if any(node.value is None or is_secret_name(name) for node in unknown):
+        item.complain(f"expected text, or some of the keys {', '.join(known)}", "quote text that begins with '{'")
+        return text_pair(name, "", item)
+    entries = item.entries(known)
     draft = _PAIR.read_entries(entries, item, check_needs=False)
     draft.attributes["name"] = name
     draft.id_words = None if "id-ref" in entries else (name,)
@@ -133,8 +140,19 @@ def add_meta_pairs(
 
 def pair_drafts(entries: Mapping[str, Item]) -> list[Draft]:
     """Return the pairs of a mapping, without those whose value is absent, as in `nic: null` or `{file: null}`."""
-    pairs = ((pair_draft(name, item), item) for name, item in entries.items() if not item.is_absent)
+    pairs = ((pair_draft(name, item), item) for name, item in _without_cut_secrets(entries) if not item.is_absent)
     return [pair for pair, item in pairs if len(pair.attributes) > 1 or not item.value]
+
+
+def _without_cut_secrets(entries: Mapping[str, Item]) -> Iterator[tuple[str, Item]]:
+    """Yield the entries. In `{password: a,b}` the key b is the rest of the password, so no mistake may name it."""
+    secret: Item | None = None
+    for name, item in entries.items():
+        if secret is not None and item.blank == "cut":
+            secret.complain("a key without a value follows this one", "quote text that has a comma or #")
+        else:
+            secret = item if is_secret_name(name) else None
+            yield name, item
 
 
 class _Values(Field):

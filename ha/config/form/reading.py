@@ -3,6 +3,8 @@
 
 The tree is built from the parser's events, so no scalar is ever converted: `on`, `010` and `1.10` stay text. Only
 null is recognized. Limits are checked at each event, before the rest of the file is parsed.
+
+An unquoted password can look like any syntax, such as an alias or a tag. So a message gives its place, not its text.
 """
 
 from __future__ import annotations
@@ -36,6 +38,10 @@ _TOO_DEEP = f"nested deeper than {MAX_FORM_NESTING} levels"
 _MERGE_KEY = "<<"
 _NULL_WORDS = ("null", "Null", "NULL", "~")
 _NULL_TAG = "tag:yaml.org,2002:null"
+_TEXT_TAGS = {f"tag:yaml.org,2002:{name}" for name in ("str", "binary", "bool", "float", "int", "timestamp")}
+_FOUND_TEXT = re.compile(r"""(, but found|(?<=escape character)) ['"](?!<[a-z ]+>').*""")
+"""Matches where a message of the scanner quotes the file."""
+_UNKNOWN_TAG = "unknown YAML tag in column {}; quote text that begins with '!'"
 _COMMENTED_VALUE = re.compile(r"[ \t]+#\S")
 _COLON = re.compile(r"\s*:")
 _ENDS_A_WORD = "\0 \t\r\n\x85\u2028\u2029,[]{}"
@@ -81,7 +87,10 @@ def _syntax_mistake(error: MarkedYAMLError, text: str, source: str) -> Mistake:
     line = min(text.count("\n", 0, mark.index) + 1, len(lines))
     if text[mark.index : mark.index + 1] == "\t" or re.match(r" *\t", lines[line - 1]):
         return Mistake(Place(source, line), "found a tab; YAML needs spaces for indentation and between words")
-    message = f"invalid YAML: {error.problem or error.context}"
+    problem = error.problem or error.context or ""
+    if "tag handle" in problem:
+        return Mistake(Place(source, line), _UNKNOWN_TAG.format(mark.column + 1))
+    message = f"invalid YAML: {_FOUND_TEXT.sub('', problem) if isinstance(error, ScannerError) else problem}"
     if error.problem and error.context and error.context_mark is not None:
         message += f" ({error.context} that begins on line {error.context_mark.line + 1})"
     if re.search(r"::(\s|$)", lines[line - 1]):
@@ -180,9 +189,8 @@ class _Composer:
     def _alias(self, event: Any, depth: int) -> Node:
         anchored = self._anchors.get(event.anchor)
         if anchored is None:
-            self._fail(
-                event, f"alias {quoted('*' + event.anchor)} has no complete anchor before it; quote it if it is text"
-            )
+            alias = f"the alias in column {event.start_mark.column + 1}"
+            self._fail(event, f"{alias} has no complete anchor before it; quote text that begins with '*'")
         self._reach(event, depth + anchored.height)
         self._values += anchored.values
         self._characters += anchored.characters
@@ -198,12 +206,12 @@ class _Composer:
         line = event.start_mark.line + 1
         self._values += 1
         if event.tag is not None and not str(event.tag).startswith("tag:yaml.org,2002:"):
-            self._fail(event, f"unknown YAML tag {quoted(str(event.tag))}; quote text that begins with '!'")
+            self._fail(event, _UNKNOWN_TAG.format(event.start_mark.column + 1))
         if isinstance(event, events.ScalarEvent):
             self._characters += len(event.value)
             if event.tag == _NULL_TAG or (event.value in _NULL_WORDS and not event.style and event.tag is None):
                 return Node(None, line, "null")
-            is_typed = event.value or event.style or event.tag is not None
+            is_typed = event.value or event.style or event.tag in _TEXT_TAGS  # `!!word` has no value
             return Node(storable_text(str(event.value), Place(self._source, line)) if is_typed else None, line)
         if isinstance(event, events.MappingStartEvent):
             return self._mapping(depth + 1, line)
@@ -220,6 +228,8 @@ class _Composer:
             name = event.value if isinstance(event, events.ScalarEvent) and key.blank == "null" else key.value
             if not isinstance(name, str):
                 self._fail(event, "a key must be text; quote a value that begins with '{' or '['")
+            if name in own and not _COLON.match(self._text, event.end_mark.index):
+                self._fail(event, "duplicate key without a value; quote text that has a comma or begins with '{'")
             if name in own:
                 self._fail(event, f"duplicate key {quoted(name)}, first used on line {own[name].line}")
             node = self._value(event, depth)

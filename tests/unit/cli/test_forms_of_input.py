@@ -1,0 +1,48 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Input as people type and save it is understood, or gets a message that leads to the right form."""
+
+import pytest
+
+from tests.unit.cli.test_verbs import file, found, ha
+
+__all__ = ["file"]
+
+RESOURCE = "resources:\n  x:\n    agent: ocf:heartbeat:Dummy\n"
+
+
+def apply(file, text, code=0):
+    path = file.with_name("c.yaml")
+    path.write_text(text)
+    return ha(f"apply --merge {path}", code).replace(str(path), "c.yaml")
+
+
+@pytest.mark.parametrize("layout", ["params:\n      password: %s", "params: {password: %s}"])
+@pytest.mark.parametrize(
+    "password",
+    ["*Zq", "!Zq", "!Zq!Zq", "!<Zq>", "!a%Zq", "{Zq}", "{Zq", "{Zq}Zq", "{Zq,Zq}", "{Zq: Zq}", "[Zq]", "|Zq", r'"\Zq"'],
+)
+def test_an_error_does_not_print_an_unquoted_password(file, layout, password):
+    message = apply(file, f"{RESOURCE}    {layout % password}\n", 65)
+    assert "c.yaml:" in message and "Z" not in message
+
+
+@pytest.mark.parametrize(
+    ("params", "message"),
+    [
+        (
+            "{community: *Zq}",
+            "the alias in column 25 has no complete anchor before it; quote text that begins with '*'",
+        ),
+        ("{code: {Zq}}", "params.code: expected text, or some of the keys id, id-ref, value, file, env; quote text"),
+        ("{password: a,Zq}", "params.password: a key without a value follows this one; quote text that has a comma"),
+        ("{state: {fiel: a}}", "unknown key 'fiel'; did you mean 'file'?"),
+    ],
+)
+def test_the_error_gives_the_place_and_the_remedy(file, params, message):
+    output = apply(file, f"{RESOURCE}    params: {params}\n", 65)
+    assert message in output and "Zq" not in output
+
+
+def test_a_password_that_looks_like_a_standard_tag_is_not_silently_empty(file):
+    output = apply(file, f"{RESOURCE}    params:\n      password: !!Zq\n")
+    assert "params.password: the value is missing" in output and "Zq" not in output
