@@ -4,6 +4,8 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
+from typing import BinaryIO
 
 from ha.lib.errors import Error
 
@@ -62,3 +64,11 @@ def decoded_with_raw_bytes(data: bytes, source: str, max_bytes: int = MAX_CONFIG
         ) from error
     text = text.replace("\r\n", "\n").replace("\r", "\n")
     return re.sub("(?m)^\ufeff+", "", text)  # concatenated files have a mark at the start of each part
+
+
+def decoded_lines(stream: BinaryIO, source: str) -> Iterator[str]:
+    """Yield the lines of a stream as `decoded` reads them, each as soon as it is typed. Raises ConfigError."""
+    while data := stream.readline(MAX_CONFIG_BYTES + 1):
+        if b"\0" in data:  # UTF-16 or UTF-32, in which a line does not end with that byte
+            data += stream.read(MAX_CONFIG_BYTES + 1)
+        yield from decoded(data, source, comment=None).removesuffix("\n").split("\n")

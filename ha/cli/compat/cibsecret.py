@@ -96,7 +96,9 @@ class Command:
     # Commands --------------------------------------------------------------------------------------------------------
 
     def _set(self) -> None:
-        value = self.options.value if self.options.value is not None else getpass.getpass("Secret value: ")
+        value = self.options.value
+        if value is None:  # without a terminal, getpass reads standard input, which may be a file from Windows
+            value = getpass.getpass("Secret value: ").removeprefix("\ufeff").removesuffix("\r")
         self._set_to(value)
 
     def _set_to(self, value: str) -> None:

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Iterator
 
 import click
 
@@ -17,6 +18,7 @@ from ha.client.configuration import store_values
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.config.alert_parameters import DEFAULT_FORMAT, FORMATS, ROUTING_KEY
+from ha.lib.saved_text import ConfigError, decoded_lines
 from ha.root import Root
 
 
@@ -60,9 +62,10 @@ def add(
         raise click.UsageError("each URL needs its own --webhook")
     if form and not webhook:
         raise click.UsageError("--format needs --webhook")
-    urls, values = [sys.stdin.readline().strip() if each == "-" else each for each in webhook], key_values(params)
+    lines = _input_lines()
+    urls, values = [next(lines, "") if each == "-" else each for each in webhook], key_values(params)
     if webhook and values.get(ROUTING_KEY) == "-":
-        values[ROUTING_KEY] = sys.stdin.readline().strip()
+        values[ROUTING_KEY] = next(lines, "")
     agent, recipients = path or ("mail" if mail else "webhook"), list(mail or urls or recipient)
     secrets: dict[str, str] = {}
     if secret:
@@ -75,6 +78,11 @@ def add(
     if secrets and not mode.dry_run:
         terminal.warn(*store_values(root, [(name, *each) for each in secrets.items()], changes.current_cib(root)))
     carry_out(root, proposal, mode, f"added alert {name}; to send a sample, run: ha alert test {name}")
+
+
+def _input_lines() -> Iterator[str]:
+    with ClientError.wrapping(ConfigError, Exit.DATA_ERROR):
+        yield from map(str.strip, decoded_lines(sys.stdin.buffer, "standard input"))
 
 
 @alert.command(name="list", epilog=examples("ha alert list"))

@@ -2,7 +2,9 @@
 """Input as people type and save it is understood, or gets a message that leads to the right form."""
 
 import pytest
+from click.testing import CliRunner
 
+from ha.cli.ha.root_group import main
 from tests.unit.cli.test_verbs import file, found, ha
 
 __all__ = ["file"]
@@ -46,3 +48,13 @@ def test_the_error_gives_the_place_and_the_remedy(file, params, message):
 def test_a_password_that_looks_like_a_standard_tag_is_not_silently_empty(file):
     output = apply(file, f"{RESOURCE}    params:\n      password: !!Zq\n")
     assert "params.password: the value is missing" in output and "Zq" not in output
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-be"])
+def test_values_on_standard_input_may_come_from_a_file_of_windows(file, encoding):
+    url, key = "https://hooks.example.org/a", "0123456789abcdef" * 2
+    line = "alert add pager --webhook - --format pagerduty routing_key=-"
+    result = CliRunner().invoke(main, line.split(), input=f"{url}\r\n{key}\r\n".encode(encoding))
+    assert result.exit_code == 0, result.output
+    assert found(file, "//recipient/@value") == [url]
+    assert found(file, "//alert//nvpair[@name='routing_key']/@value") == [key]
