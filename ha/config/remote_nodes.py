@@ -40,3 +40,8 @@ def defined_nodes(configuration: Element) -> Iterator[DefinedNode]:
             names = [pair.get("value") for pair in pairs if pair is not None and pair.get("name") == "remote-node"]
             if names and names[-1]:
                 yield DefinedNode(names[-1], "guest", primitive)
+
+
+def bare_host(address: str) -> str:
+    """Return a remote node's address without the brackets that people put around IPv6, which no resolver takes."""
+    return address[1:-1] if address.startswith("[") and address.endswith("]") else address

@@ -57,10 +57,11 @@ class Node(Struct, frozen=True):
 
 
 def read_address(text: str) -> Address:
-    """Parse ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT. Raises PlanError."""
+    """Parse ADDRESS, ADDRESS:PORT, [ADDRESS] or [ADDRESS]:PORT. Raises PlanError."""
     bare, port = text, ""
     if text.startswith("["):
-        bare, _, port = text[1:].partition("]:")
+        bare, has_port, port = text[1:].partition("]:")
+        bare = bare if has_port else bare.removesuffix("]")
     elif text.count(":") == 1:
         bare, _, port = text.partition(":")
     try:

@@ -12,6 +12,7 @@ from ha.client import changes, remote_nodes
 from ha.client.check.remote_nodes import key_findings
 from ha.client.errors import ClientError, caused_by
 from ha.client.exit_codes import Exit
+from ha.config.remote_nodes import bare_host
 from ha.root import Root
 
 
@@ -20,6 +21,7 @@ def add_remote_node(
     reconnect_interval: str | None, monitor: str | None,
 ) -> None:  # fmt: skip
     """Add the node, unless its connection is bound to fail and `force` is not set."""
+    address = address and bare_host(address)
     proposal = remote_nodes.add(
         root, name, address=address, port=port, reconnect_interval=reconnect_interval, monitor=monitor
     )

@@ -14,7 +14,7 @@ from ha.config.form.attribute_sets import pair_draft
 from ha.config.form.drafts import Draft, Item
 from ha.config.form.fields import Attribute, Data, Element, Field, JsonSchema, Kind, Usage
 from ha.config.form.resources import SETTINGS, bare_key_warnings
-from ha.config.remote_nodes import REMOTE, is_connection
+from ha.config.remote_nodes import REMOTE, bare_host, is_connection
 
 KEY = "remote"
 _PARAMETERS = {"address": "server", "port": "port", "reconnect-interval": "reconnect_interval"}
@@ -37,6 +37,8 @@ class _Address(Field):
                 item.complain("'params' sets this too, or is a list of sets: ", f"write {_PARAMETERS[key]} only there")
         if not given:
             return
+        if "address" in given and isinstance(given["address"].value, str):
+            given["address"].value = bare_host(given["address"].value)
         sets = [each for each in draft.children if each.tag == "instance_attributes"]
         if not sets:
             sets = [Draft("instance_attributes", draft.place, id_words=("params",))]

@@ -4,6 +4,7 @@
 import pytest
 from click.testing import CliRunner
 
+from ha.admin.setup.plan import Address, PlanError, read_node
 from ha.cli.ha.root_group import main
 from tests.unit.cli.test_verbs import file, found, ha
 
@@ -58,3 +59,16 @@ def test_values_on_standard_input_may_come_from_a_file_of_windows(file, encoding
     assert result.exit_code == 0, result.output
     assert found(file, "//recipient/@value") == [url]
     assert found(file, "//alert//nvpair[@name='routing_key']/@value") == [key]
+
+
+def test_a_nodes_ipv6_address_may_have_brackets():
+    addresses = read_node("n4=[2001:db8::4],[2001:db8:1::4]:695,2001:db8:2::4").addresses
+    assert addresses == (Address("2001:db8::4", 0), Address("2001:db8:1::4", 695), Address("2001:db8:2::4", 0))
+    with pytest.raises(PlanError, match="invalid IP address"):
+        read_node("n4=[2001:db8::4]]")
+
+
+def test_so_may_a_remote_nodes(file):
+    ha("node add --remote r1 --address [2001:db8::4]")
+    apply(file, "nodes: {r2: {remote: {address: '[2001:db8::5]'}}}")
+    assert found(file, "//nvpair[@name='server']/@value") == ["2001:db8::4", "2001:db8::5"]
