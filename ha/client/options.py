@@ -22,6 +22,7 @@ from ha.client.exit_codes import Exit
 from ha.client.proposals import Proposal, Proposer, proposes, readable_configuration
 from ha.client.source.option_pairs import OptionPairs
 from ha.config.cluster_options import BY_ANY_NAME, CLUSTER_OPTIONS, ClusterOption
+from ha.config.days import stored_option
 from ha.config.spelling import did_you_mean, nearest
 from ha.root import Root
 
@@ -64,7 +65,7 @@ def set_options(root: Root, values: Mapping[str, Value], *, force: bool = False)
     for name, value in values.items():
         if name not in BY_ANY_NAME and not force and not pairs.find(name):
             raise _unknown(name, ())
-        pairs.set(name, as_text(value))
+        pairs.set(name, stored_option(name, as_text(value)))
     return proposer.propose(check=not force)
 
 

@@ -43,6 +43,7 @@ from ha.client.status.resources import resource_statuses
 from ha.client.trial import settings as trial_settings
 from ha.client.trial.planning import ended_locks, parts_of, primitive_ids
 from ha.config.agents import Catalog
+from ha.config.days import stored_meta
 from ha.config.form.export import resource_data
 from ha.config.without_effect import ONLY_FOR_CLONES
 from ha.lib.masking import STORED
@@ -242,7 +243,7 @@ def set_values(
                 if value is None:
                     values.delete(element, key)
                 else:
-                    values.set(element, key, as_text(value))
+                    values.set(element, key, stored_meta(key, as_text(value)) if tag == META else as_text(value))
     configuration = proposer.configuration()
     if operations or monitor is not None:
         change_operations(configuration, _only_primitive(editor, name), operations or {}, monitor, proposer.catalog)

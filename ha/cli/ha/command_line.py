@@ -5,6 +5,7 @@
 * An empty argument, as an unset shell variable leaves it, is refused. `ha resource ban web "$NODE"` would otherwise
   ban the resource from the node on which it runs.
 * An option that is given twice with different values gets a warning, because only the last one counts.
+* A period such as `--for 1M` gets a warning, because M means minutes and not months.
 * The verb's own option is refused as another option's value. In a command that is passed on without `--`, it gets a
   warning, or is refused if it is meant to prevent the change. A --dry-run there would not do that.
 * A negative score, such as -100 or -INFINITY, is an operand and not an option.
@@ -29,6 +30,9 @@ from ha.ipc.other_cluster import forget_other_cluster
 from ha.lib.errors import with_remedy
 
 _NEGATIVE = re.compile(r"-(\d.*|inf|infinity)", re.IGNORECASE)
+_PERIODS = ("--for", "--since", "--expires")
+"""The options whose time can plausibly be months."""
+_LIKE_MONTHS = re.compile(r"\s*([0-9]{1,4})\s*M\s*")
 _OTHER_COMMAND = "command"
 """The name of an operand that is another program's command line. It is passed on as it is."""
 _PASSED_ON = ("--yes",)
@@ -180,6 +184,8 @@ def _check_options(context: click.Context, options: Sequence[tuple[str, str | No
             continue
         if not value.strip():
             _reject_empty(context, known[name], f"the value of {name}", value)
+        if name in _PERIODS and (months := _LIKE_MONTHS.fullmatch(value)):
+            terminal.warn(f"{name} {value} is taken as {months[1]}min; for months, write {30 * int(months[1])}d")
         if not known[name].multiple and value != last[known[name]]:
             terminal.warn(f"{name} {value} has no effect: the option is given again, and only its last value counts")
 

@@ -16,6 +16,7 @@ from ha.cib.language.characters import unusual_character_note
 from ha.cib.model.document import attributes_of
 from ha.cib.model.upgrade import FreeIds
 from ha.cib.schema.attribute_types import attribute_type
+from ha.config.days import days_remedy, stored_meta, stored_option
 from ha.config.form.drafts import Draft
 from ha.config.form.fields import Element
 from ha.config.form.matching import SET_TAGS, is_unexported, match, meaning
@@ -71,6 +72,8 @@ class Updater:
         if old is None and draft.tag in RESOURCE_TAGS:  # it may have moved into or out of a group
             old = self._resources.get((draft.tag, draft.attributes.get("id")))
         values = self._attributes(draft, old)
+        if draft.tag == "nvpair" and "value" in values and (old is None or old.get("value") != values["value"]):
+            values["value"] = _stored(parent, values.get("name", ""), values["value"])
         if old is None and "id" not in values and draft.id_words is not None:
             prefix = (stem,) if stem and not draft.is_id_absolute else ()
             values = {"id": self._ids.claim(*prefix, *draft.id_words), **values}
@@ -101,6 +104,7 @@ class Updater:
         else:
             noun, expected = _EXPECTED[allowed.name or name]
             text = f"invalid {noun} {quoted(value)}: expected {expected}{unusual_character_note(value)}"
+            remedy = days_remedy(value) if noun == "duration" else ""
         self.mistakes.append(Mistake(draft.places.get(name, draft.place), text, remedy))
 
     def _add_children(
@@ -127,6 +131,13 @@ class Updater:
                 self._build(element, entry, pairs.get(entry), stem, preserved)
             else:
                 element.append(copy.deepcopy(entry))
+
+
+def _stored(attribute_set: Element, name: str, value: str) -> str:
+    """Return a new value of a pair in this set as the CIB must have it."""
+    if attribute_set.tag == "cluster_property_set":
+        return stored_option(name, value)
+    return stored_meta(name, value) if attribute_set.tag == "meta_attributes" else value
 
 
 def _preserved_pairs(draft: Draft, old: Element) -> Iterator[Element]:

@@ -21,8 +21,10 @@ from ha.cib.language.meta_attributes import (
     OPERATION_META,
     RESOURCE_META,
 )
+from ha.cib.language.value_types import DURATION
 from ha.config.agents import Catalog
 from ha.config.cluster_options import KNOWN_NAMES
+from ha.config.days import days_remedy
 from ha.config.spelling import VERY_SIMILAR, nearest
 from ha.config.validation.finding import Finding, Kind, Severity
 from ha.config.validation.tree import RESOURCE_TAGS, Pair, Tree, label
@@ -88,6 +90,8 @@ def _meta_value_findings(holder: Element, pair: Pair) -> Iterator[Finding]:
 def _invalid(invalid: InvalidValue, words: Collection[str]) -> Finding:
     suggestion = nearest(invalid.value, words)
     finding = Finding("error", "value", invalid.element, invalid.name, str(invalid), suggestion, value=invalid.value)
+    if DURATION.expected in invalid.expected:
+        finding = replace(finding, remedy=days_remedy(invalid.value))
     return replace(finding, severity="warning") if _is_valid_in_pacemaker(invalid) else finding
 
 

@@ -19,8 +19,10 @@ from ha.cib.language.meta_attributes import (
     about,
 )
 from ha.cib.language.option_sets import SET_TAG
+from ha.cib.language.option_types import DAY_MS
 from ha.cib.language.options import BY_NAME, ClusterOptions
 from ha.cib.language.values import exact_milliseconds
+from ha.config.days import DURATION_OPTIONS
 from ha.config.validation.attributes import META, place_of
 from ha.config.validation.finding import Finding
 from ha.config.validation.parameters import PARAMETERS
@@ -39,15 +41,12 @@ _OF_RESOURCES = frozenset(
     if row.type.name in ("duration", "timeout")
 )
 _OF_DEVICES = frozenset(name for name in types.FENCE_DEVICE if name.endswith("_timeout") or "_delay_" in name)
-_OF_OPTIONS = frozenset(name for name, option in BY_NAME.items() if option.kind.unit == "duration") | {
-    *ClusterOptions.takeover_grace_ms.names
-}
 _HOUR_S, _DAY_S = 3_600, 86_400
 _WITH_MONTHS = re.compile(r"P([0-9]+)M")
 
 
 def duration_findings(tree: Tree) -> Iterator[Finding]:
-    """Yield a warning for each duration that probably has the wrong unit, or is a timeout of 0."""
+    """Yield a warning for each duration that probably has the wrong unit, exceeds its limit, or is a timeout of 0."""
     for holder, pair in _durations(tree):
         if doubt := _doubt(pair.name, pair.value.strip()):
             text = f"{place_of(holder)}: {pair.name}={pair.value} {doubt[0]}"
@@ -65,7 +64,7 @@ def _durations(tree: Tree) -> Iterator[tuple[Element, Pair]]:
         if (agent := tree.agent_of(holder)) is not None and agent.agent_class == "stonith":
             yield from ((holder, pair) for pair in tree.pairs(holder, PARAMETERS) if pair.name in _OF_DEVICES)
     for holder in tree.configuration.findall("crm_config"):
-        yield from ((holder, pair) for pair in tree.pairs(holder, SET_TAG) if pair.name in _OF_OPTIONS)
+        yield from ((holder, pair) for pair in tree.pairs(holder, SET_TAG) if pair.name in DURATION_OPTIONS)
 
 
 def _doubt(name: str, text: str) -> tuple[str, str] | None:
@@ -81,6 +80,8 @@ def _doubt(name: str, text: str) -> tuple[str, str] | None:
     if 0 < value_ms < _TOO_SHORT_MS.get(name, 0) and "ms" in text.lower():
         effect = "would keep the node busy" if name == "interval" else "is too short, and would end in a failure"
         return f"is in milliseconds, which {effect}", f"for seconds, write {value_ms}s"
+    if name in BY_NAME and value_ms > DAY_MS and BY_NAME[name].kind.read(text) == DAY_MS:
+        return "counts as one day, which is the limit of this option", "write 24h or less"
     if value_ms == 0 and name == "timeout":
         return "does not turn the timeout off: the default of 20s applies", "write the longest time that it may take"
     return None

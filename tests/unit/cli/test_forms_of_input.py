@@ -72,3 +72,48 @@ def test_so_may_a_remote_nodes(file):
     ha("node add --remote r1 --address [2001:db8::4]")
     apply(file, "nodes: {r2: {remote: {address: '[2001:db8::5]'}}}")
     assert found(file, "//nvpair[@name='server']/@value") == ["2001:db8::4", "2001:db8::5"]
+
+
+def value_of(file, name):
+    (value,) = found(file, f"//nvpair[@name='{name}']/@value")
+    return value
+
+
+def test_days_in_a_file_are_stored_in_hours_which_every_node_can_read(file):
+    text = f"options: {{resource-drill-interval: 1d}}\n{RESOURCE}    meta: {{failure-timeout: 1.5 days, note: 1d}}\n"
+    assert "invalid" not in apply(file, text)
+    assert [value_of(file, name) for name in ("resource-drill-interval", "failure-timeout", "note")] == [
+        "24h",
+        "36h",
+        "1d",
+    ]
+    before = file.read_bytes()
+    apply(file, text)
+    assert file.read_bytes() == before
+
+
+def test_so_are_days_in_a_command(file):
+    ha("option set fencing-drill-interval=0.01d cluster-name=1d")
+    ha("resource set a --meta failure-timeout=7d")
+    names = ("fencing-drill-interval", "cluster-name", "failure-timeout")
+    assert [value_of(file, name) for name in names] == ["864s", "1d", "168h"]
+
+
+def test_days_that_the_cib_has_already_stay_until_they_are_changed(file):
+    ha("option set resource-drill-interval=2h")
+    file.write_text(file.read_text().replace('"2h"', '"1d"'))
+    assert "write 24h" in apply(file, "options: {resource-drill-interval: 1d}")
+    assert value_of(file, "resource-drill-interval") == "1d"
+
+
+def test_an_operation_in_days_is_refused_with_its_hours(file):
+    assert apply(file, f"{RESOURCE}    monitor: 2d\n", 65).endswith("write 48h\n")
+
+
+def test_an_option_beyond_its_limit_gets_a_warning(file):
+    assert "resource-drill-interval=168h counts as one day" in ha("option set resource-drill-interval=7d")
+
+
+def test_a_period_that_looks_like_months_says_what_it_is_taken_for(file):
+    assert "--for 2M is taken as 2min; for months, write 60d" in ha("resource ban a --for 2M --dry-run")
+    assert "is taken as" not in ha("resource ban a --for 2m --dry-run")
