@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping
 
 from lxml import etree
 from msgspec import Struct, field
@@ -112,10 +112,17 @@ class Item:
             self.complain(f"expected one value, found {self._found()}", "quote text that begins with '[' or '{'")
         return ""
 
-    def entries(self, known: Collection[str] | None = None, *, with_nulls: bool = False) -> dict[str, Item]:
+    def entries(
+        self,
+        known: Collection[str] | None = None,
+        *,
+        with_nulls: bool = False,
+        misplaced: Mapping[str, str] | None = None,
+    ) -> dict[str, Item]:
         """Return the entries of a mapping. If `known` is given, any other key is a mistake and is left out.
 
         A key whose value is null is left out too. `with_nulls` keeps it, for keys that mean something by themselves.
+        `misplaced` has the remedies for keys that belong elsewhere.
         """
         if not isinstance(self.value, dict):
             if self.value is not None:
@@ -126,7 +133,8 @@ class Item:
         for key, node in self.value.items():
             item = Item(node, Place(self.place.source, node.line, prefix + shortened(key)), self._remarks)
             if known is not None and key not in known:
-                item.complain(f"unknown key {quoted(key)}{unusual_character_note(key)}", suggestion(key, known))
+                remedy = (misplaced or {}).get(key) or suggestion(key, known)
+                item.complain(f"unknown key {quoted(key)}{unusual_character_note(key)}", remedy)
             elif with_nulls or item.blank != "null":
                 entries[key] = item
                 if item.blank and not with_nulls:

@@ -20,6 +20,7 @@ from ha.cib.language.values import boolean, exact_milliseconds
 from ha.cib.schema.attribute_types import attribute_type
 from ha.config.form.drafts import Draft, Item
 from ha.config.form.mistakes import FormError, Mistake, Place, quoted
+from ha.config.misplaced import ON_AN_OPERATION
 
 Element = etree._Element
 Data = dict[str, Any]
@@ -141,7 +142,7 @@ class Kind:
         if self._short and isinstance(item.value, str | list):
             return self.read_entries({self._short: item}, item)
         count = item.mistake_count
-        entries = item.entries(self.keys)
+        entries = item.entries(self.keys, misplaced=ON_AN_OPERATION if self.tag == "op" else None)
         return self.read_entries(entries, item, check_needs=item.mistake_count == count)
 
     def read_entries(self, entries: Mapping[str, Item], item: Item, *, check_needs: bool = True) -> Draft:

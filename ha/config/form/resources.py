@@ -39,6 +39,7 @@ from ha.config.form.fields import (
 )
 from ha.config.form.meta_fields import OPERATION_META_FIELDS, RESOURCE_META_FIELDS, CheckField, PreflightField
 from ha.config.form.mistakes import Mistake, Place, quoted
+from ha.config.misplaced import ON_A_RESOURCE
 
 FENCE_CLASS = "stonith"
 _AGENT_PARTS = ("class", "provider", "type")
@@ -206,7 +207,7 @@ def _read_member(name: str, item: Item) -> Draft:
 def _resource_entries(item: Item, known: list[str]) -> dict[str, Item]:
     """Return the entries of a resource. A key of another kind of resource is allowed if it is null."""
     nulls = set(item.value).difference(item.given_keys()) if isinstance(item.value, dict) else ()
-    return item.entries([*known, *(key for key in _ANY_KEY if key in nulls)])
+    return item.entries([*known, *(key for key in _ANY_KEY if key in nulls)], misplaced=ON_A_RESOURCE)
 
 
 class _Inline(Field):

@@ -22,6 +22,7 @@ from ha.cib.language.meta_attributes import (
     RESOURCE_META,
 )
 from ha.cib.language.value_types import DURATION
+from ha.config import misplaced
 from ha.config.agents import Catalog
 from ha.config.cluster_options import KNOWN_NAMES
 from ha.config.days import days_remedy
@@ -38,6 +39,12 @@ _KNOWN_META = {
     **dict.fromkeys((*RESOURCE_TAGS, "rsc_defaults"), RESOURCE_META),
     **dict.fromkeys(("op", "op_defaults"), OPERATION_META),
     **dict.fromkeys(("alert", "recipient"), ALERT_META),
+}
+_MISPLACED = {
+    **dict.fromkeys(RESOURCE_TAGS, misplaced.ON_A_RESOURCE),
+    "op": misplaced.ON_AN_OPERATION,
+    "rsc_defaults": misplaced.IN_RESOURCE_DEFAULTS,
+    "op_defaults": misplaced.IN_OPERATION_DEFAULTS,
 }
 
 
@@ -101,6 +108,8 @@ def _is_valid_in_pacemaker(invalid: InvalidValue) -> bool:
 
 
 def _unknown(kind: Kind, holder: Element, pair: Pair, text: str, known: Collection[str]) -> Finding:
+    if remedy := _MISPLACED.get(holder.tag, {}).get(pair.name):
+        return Finding("warning", kind, label(holder), pair.name, text, source_id=pair.id, remedy=remedy)
     is_typo = bool(nearest(pair.name, known, VERY_SIMILAR))
     suggestion = nearest(pair.name, known)
     remedy = "the cluster ignores it: remove it, unless another program reads it"

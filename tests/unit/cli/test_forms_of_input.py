@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Input as people type and save it is understood, or gets a message that leads to the right form."""
 
+import re
+
 import pytest
 from click.testing import CliRunner
 
@@ -117,3 +119,29 @@ def test_an_option_beyond_its_limit_gets_a_warning(file):
 def test_a_period_that_looks_like_months_says_what_it_is_taken_for(file):
     assert "--for 2M is taken as 2min; for months, write 60d" in ha("resource ban a --for 2M --dry-run")
     assert "is taken as" not in ha("resource ban a --for 2m --dry-run")
+
+
+@pytest.mark.parametrize(
+    ("lines", "code", "example"),
+    [
+        ("meta: {tolerate-timeouts: 2}", 0, "monitor: {tolerate-timeouts: VALUE}"),
+        ("tolerate-timeouts: 2", 65, "monitor: {tolerate-timeouts: VALUE}"),
+        ("meta: {timeout: 2}", 0, "monitor: {timeout: VALUE}"),
+        ("meta: {kill-if-stop-fails: 1}", 0, "operations: {stop: {meta: {kill-if-stop-fails: VALUE}}}"),
+        ("monitor: {failure-timeout: 2}", 65, "meta: {failure-timeout: VALUE}"),
+        ("monitor: {meta: {migration-threshold: 2}}", 0, "meta: {migration-threshold: VALUE}"),
+    ],
+)
+def test_a_misplaced_attribute_gets_an_example_that_works(file, lines, code, example):
+    output = apply(file, f"{RESOURCE}    {lines}\n", code)
+    assert re.findall("it belongs to .*, as in `(.*)`", output) == [example]
+    assert "did you mean" not in output
+    assert "unknown" not in apply(file, f"{RESOURCE}    {example.replace('VALUE', '1')}\n")
+
+
+def test_a_misplaced_default_is_sent_to_the_other_defaults(file):
+    output = apply(file, "defaults: {resource: {on-fail: block}, operation: {failure-timeout: 2}}")
+    assert re.findall(r"'(\S+)'; it belongs to (\w+)", output) == [
+        ("on-fail", "operations"),
+        ("failure-timeout", "resources"),
+    ]
