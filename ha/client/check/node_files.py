@@ -3,7 +3,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import shlex
+import shutil
+from collections.abc import Iterable, Iterator
 
 from ha.client.check.corosync_conf import corosync_findings
 from ha.client.problems import Problem, error, warning
@@ -12,10 +14,11 @@ from ha.client.source.command_names import undone_paths
 from ha.heartbeat.io.config import check_membership, fips_error, load_key_file
 from ha.heartbeat.model import hostcache
 from ha.heartbeat.model.authkeys import LEGACY, AuthKeys, AuthKeysError
-from ha.heartbeat.model.ha_cf import HaCf, HaCfError
+from ha.heartbeat.model.ha_cf import HaCf, HaCfError, Respawn
 from ha.rmd.io.directories import DirectoryError, check_readable, cluster_owner
 from ha.rmd.io.mode import haresources_mode
 from ha.rmd.io.pacemaker import running_pacemaker
+from ha.rmd.io.respawn import user_exists
 from ha.root import Root
 
 
@@ -37,6 +40,7 @@ def file_findings(root: Root, ha_cf: HaCf | None) -> Iterator[Problem]:
         yield from _keys(root, key_file.keys)
     if haresources_mode(root):
         yield from _haresources(root, ha_cf)
+        yield from _respawned(root, ha_cf.respawn if ha_cf is not None else ())
 
 
 def other_managers(root: Root) -> Iterator[Problem]:
@@ -84,6 +88,21 @@ def _haresources(root: Root, ha_cf: HaCf | None) -> Iterator[Problem]:
         risk = f"after the loss of the other one its resources wait for `hb_takeover --dead {settings.peer}`"
         text = f"{root.ha_cf}: no stonith_host line for this node: {risk}"
         yield warning("node-unfenceable", [settings.peer], text, remedy)
+
+
+def _respawned(root: Root, lines: Iterable[Respawn]) -> Iterator[Problem]:
+    """Yield a warning for each `respawn` or `failfast` line whose program or user this node lacks."""
+    for line in lines:
+        program = line.command[0]
+        where = f"{root.ha_cf}: {'failfast' if line.failfast else 'respawn'} {program}"
+        subjects = [root.node_name(), "ha.cf", program]
+        is_plain_path = shlex.quote(program) == program  # only the shell knows what another word names
+        if is_plain_path and shutil.which(program) is None:
+            text = f"{where}: the program is missing or not executable, so it cannot be started"
+            yield warning("file-warning", subjects, text, "install it, or correct or remove the line")
+        elif not user_exists(line.user):
+            text = f"{where}: there is no user {line.user}, so the program is not started"
+            yield warning("file-warning", subjects, text, "create the user, or correct or remove the line")
 
 
 def _keys(root: Root, keys: AuthKeys) -> Iterator[Problem]:

@@ -39,7 +39,7 @@ def respawn_stanzas(root: Root) -> str:
     for line in lines[:MAX_PROGRAMS]:
         user, command = line.value.split(None, 1)
         directive, program = line.name, command.split()[0]
-        if not _exists(user):
+        if not user_exists(user):
             print(f"rmd: {root.ha_cf}: not starting {directive} {program}: unknown user {user}", file=sys.stderr)
             continue
         base = name = re.sub(r"[^A-Za-z0-9_.-]", "-", program.rsplit("/", 1)[-1])
@@ -69,7 +69,7 @@ def _for_supervisor(command: str) -> str:
     return shlex.join(words).replace("%", "%%").replace(";", "'';")
 
 
-def _exists(user: str) -> bool:
+def user_exists(user: str) -> bool:
     """Return True if the user exists. rmd would run the program of an unknown user as root."""
     try:
         return pwd.getpwnam(user).pw_name == user

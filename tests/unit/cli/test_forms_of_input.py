@@ -8,7 +8,10 @@ from click.testing import CliRunner
 
 from ha.admin.setup.plan import Address, PlanError, read_node
 from ha.cli.ha.root_group import main
+from ha.client.check.node_files import file_findings
+from ha.heartbeat.io import config
 from tests.unit.cli.test_verbs import file, found, ha
+from tests.unit.environment.test_files import node_with
 
 __all__ = ["file"]
 
@@ -18,7 +21,7 @@ RESOURCE = "resources:\n  x:\n    agent: ocf:heartbeat:Dummy\n"
 def apply(file, text, code=0):
     path = file.with_name("c.yaml")
     path.write_text(text)
-    return ha(f"apply --merge {path}", code).replace(str(path), "c.yaml")
+    return ha(f"apply --merge --yes {path}", code).replace(str(path), "c.yaml")
 
 
 @pytest.mark.parametrize("layout", ["params:\n      password: %s", "params: {password: %s}"])
@@ -134,7 +137,7 @@ def test_a_period_that_looks_like_months_says_what_it_is_taken_for(file):
 )
 def test_a_misplaced_attribute_gets_an_example_that_works(file, lines, code, example):
     output = apply(file, f"{RESOURCE}    {lines}\n", code)
-    assert re.findall("it belongs to .*, as in `(.*)`", output) == [example]
+    assert re.findall("it belongs to .*, as in `(.*?)`", output) == [example]
     assert "did you mean" not in output
     assert "unknown" not in apply(file, f"{RESOURCE}    {example.replace('VALUE', '1')}\n")
 
@@ -144,4 +147,23 @@ def test_a_misplaced_default_is_sent_to_the_other_defaults(file):
     assert re.findall(r"'(\S+)'; it belongs to (\w+)", output) == [
         ("on-fail", "operations"),
         ("failure-timeout", "resources"),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("line", "warnings"),
+    [
+        ("respawn root /bin/sleep 60", []),
+        ("respawn root /opt/$APP/run", []),
+        ("respawn root /no/such/program -v", ["respawn /no/such/program: the program is missing or not executable"]),
+        ("failfast root /etc/passwd", ["failfast /etc/passwd: the program is missing or not executable"]),
+        ("respawn no-such-user /bin/sleep 60", ["respawn /bin/sleep: there is no user no-such-user"]),
+    ],
+)
+def test_a_respawn_line_that_cannot_start_gets_a_warning(tmp_path, line, warnings):
+    files = {"ha.d/ha.cf": f"node n1 n2\nbcast eth0\ncrm off\n{line}\n", "ha.d/haresources": ""}
+    root = node_with(tmp_path, files)
+    problems = [each for each in file_findings(root, config.load(root)) if line.split()[2] in each.what]
+    assert [(each.weight, each.what.split(": ", 1)[1].partition(",")[0]) for each in problems] == [
+        ("warning", text) for text in warnings
     ]
