@@ -15,6 +15,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from ha.config.agent_metadata import Agent, AgentError
+from ha.lib.environment.passing import passable_environment
 from ha.lib.fence_packages import with_package
 from ha.lrm.model.metadata import heartbeat_metadata, lsb_metadata
 from ha.lrm.model.units import LISTED_SUFFIXES, resource_name, unit_metadata, unit_name
@@ -125,7 +126,8 @@ class AgentFiles:
     def _output(self, command: Sequence[str], stdin: str = "", environment: Mapping[str, str] | None = None) -> str:
         try:
             done = subprocess.run(
-                command, input=stdin, env=environment or self._environment(), encoding="utf-8", errors="replace",
+                command, input=stdin, env=passable_environment(environment or self._environment()),
+                encoding="utf-8", errors="replace",
                 capture_output=True, timeout=self._timeout_s, check=False,
             )  # fmt: skip
         except OSError as error:

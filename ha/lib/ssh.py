@@ -18,6 +18,7 @@ from collections.abc import Sequence
 from msgspec import Struct
 
 from ha.lib.environment.files import read_environment
+from ha.lib.environment.passing import passable
 from ha.lib.errors import Error
 from ha.root import Root
 
@@ -80,7 +81,7 @@ class Login(Struct, frozen=True):
         if self.user and not is_user_name(self.user):
             text = f"invalid {USER_VARIABLE} {self.user!r}: expected the name of an account"
             raise LoginError(text, _CORRECT)
-        if (shell := shell_words(self.shell)) is None:
+        if (shell := shell_words(passable(self.shell))) is None:
             raise LoginError(f"invalid {SSH_VARIABLE}: it has an unclosed quote, or ends in a backslash", _CORRECT)
         target = self._target(host)
         if self.user and not target.startswith("root@"):
@@ -121,8 +122,11 @@ class Login(Struct, frozen=True):
 
 def shell_words(text: str) -> list[str] | None:
     """Return the words of HA_SSH, in which quotes and backslashes work as in sh. Return None if it is invalid."""
+    lexer = shlex.shlex(text, posix=True)
+    lexer.whitespace_split, lexer.commenters = True, ""
+    lexer.whitespace += "\u00a0"  # a line that is copied from a web page may have no-break spaces
     try:
-        return shlex.split(text)
+        return list(lexer)
     except ValueError:
         return None
 

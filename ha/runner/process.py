@@ -32,6 +32,7 @@ import setproctitle
 from msgspec import Struct
 
 from ha.lib import proc, system_calls
+from ha.lib.environment.passing import passable_environment
 from ha.runner.builtin import Builtin, call_builtin
 from ha.runner.gate import GATE, can_pass_gate
 from ha.runner.model import End, Fate, Holder, Job
@@ -359,7 +360,13 @@ def _spawn(argv: tuple[str, ...], job: Job, streams: tuple[int, int, int], **gro
     """Start a command with the job's environment. `grouping` is posix_spawn's `setsid` or `setpgroup`."""
     actions = [(os.POSIX_SPAWN_DUP2, end, target) for target, end in enumerate(streams)]
     return os.posix_spawn(
-        argv[0], argv, job.environment, file_actions=actions, setsigmask=(), setsigdef=DEFAULT_SIGNALS, **grouping
+        argv[0],
+        argv,
+        passable_environment(job.environment),
+        file_actions=actions,
+        setsigmask=(),
+        setsigdef=DEFAULT_SIGNALS,
+        **grouping,
     )
 
 
@@ -376,7 +383,7 @@ def _fork(argv: tuple[str, ...], job: Job, streams: tuple[int, int, int], **opti
 
     stdin, stdout, stderr = streams
     child = subprocess.Popen(
-        argv, env=job.environment, stdin=stdin, stdout=stdout, stderr=stderr, **options,
+        argv, env=passable_environment(job.environment), stdin=stdin, stdout=stdout, stderr=stderr, **options,
         preexec_fn=defaults,  # noqa: PLW1509
     )  # fmt: skip
     child.returncode = 0  # the runner reaps it itself

@@ -34,6 +34,7 @@ from ha.client.source.cluster_layer import is_corosync, node_ids
 from ha.client.source.durations import DurationError, parse_duration
 from ha.client.source.nodes import node_entries
 from ha.client.source.workers import ask
+from ha.lib.environment.passing import passable_environment
 from ha.lib.escaping import printable, printable_lines
 from ha.lib.fence_packages import with_package
 from ha.lib.machine import Message
@@ -335,7 +336,8 @@ class _Command:
         try:
             return subprocess.run(
                 [str(path)], input="\n".join([*lines, ""]), capture_output=True, text=True, errors="replace",
-                check=False, timeout=VALIDATE_TIMEOUT_S, env=agent_environment(self.root, self.root.node_name()),
+                check=False, timeout=VALIDATE_TIMEOUT_S,
+                env=passable_environment(agent_environment(self.root, self.root.node_name())),
             )  # fmt: skip
         except subprocess.TimeoutExpired as error:
             raise ClientError(Exit.TIMEOUT, f"{agent} did not answer within {VALIDATE_TIMEOUT_S} s") from error

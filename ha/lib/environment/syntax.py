@@ -19,10 +19,13 @@ _QUOTED = r"""'(?P<single>[^']*)(?P<single_end>'?)|"(?P<double>(?:[^"\\]|\\.?)*)
 _QUOTED_PART = re.compile(rf"[ \t]*(?:{_QUOTED})", re.DOTALL)
 _UNQUOTED_PART = re.compile(r"(?:[^\\\n]|\\.?)*", re.DOTALL)
 _LINE_START = re.compile(r"\s*(?:[#;][^\n]*|(?P<name>[^=\n]*)(?P<equals>=?))", re.ASCII)
-_BEFORE_COMMENT = re.compile(r"""(?:\\.|(?>'[^'\n]*'|"(?:[^"\\\n]|\\.)*"|[^\\\n]))*?(?=[ \t]#)""", re.DOTALL)
+_BEFORE_COMMENT = re.compile(
+    r"""(?>\\.|'[^'\n]*'|"(?:[^"\\\n]|\\.)*"|[^\\\n])*?(?=(?P<comment>[ \t]#[^\n]*))""", re.DOTALL
+)
 """Matches unquoted text up to a comment. The text may be a command line, in whose quotes `#` begins none."""
 _EXPORT = re.compile(r"export[ \t]+")
 _EXPANSION = re.compile(r"""(?>'[^']*'|\\.|"(?:[^"\\$`]|\\.)*"?|[^$`])*+[$`]""", re.DOTALL)
+"""Matches a value up to the first `$` or backquote that a shell would act on."""
 _SECOND_ASSIGNMENT = re.compile(rf"""(?:'[^']*'|"[^"]*"|[^\s'"])*[ \t]+{_NAME.pattern}=""")
 _NOT_PASSABLE = re.compile("[\0\udc80-\udcff]")
 
@@ -68,7 +71,7 @@ def parse(text: str, source: str, *, with_shell_forms: bool = False) -> Parsed:
             if not (export and all(map(_NAME.fullmatch, name.split()))):  # every variable is exported anyway
                 mistakes.append(f"{place}: the line is ignored: expected NAME=VALUE")
             continue
-        value = _value(text, position, with_comment=with_shell_forms)
+        value = _value(text, position, with_shell_forms=with_shell_forms)
         position = value.end
         if not _NAME.fullmatch(name):
             expected = "NAME=VALUE without `export`" if _EXPORT.match(name) else "a variable's name before `=`"
@@ -92,25 +95,26 @@ def _why_only_for_a_shell(written: str) -> str:
     return ""
 
 
-def _value(text: str, start: int, *, with_comment: bool) -> _Value:
-    """Return the value that begins at `start`. With `with_comment`, a blank and `#` end it."""
+def _value(text: str, start: int, *, with_shell_forms: bool) -> _Value:
+    """Return the value that begins at `start`. With `with_shell_forms`, a blank and `#` end it."""
     value, doubt, position = "", "", start
     while quoted := _QUOTED_PART.match(text, position):
         position = quoted.end()
         value += quoted["single"] or re.sub(r'\\(?:\n|\Z|(["\\`$]))', r"\1", quoted["double"] or "")
         if not (quoted["single_end"] or quoted["double_end"]):
             doubt = "lacks its closing quote, so its value includes the rest of the file"
-    if with_comment and (rest := _BEFORE_COMMENT.match(text, position)):
-        comment = text[rest.end() :].partition("\n")[0]
-        end = rest.end() + len(comment)
-        if re.match(r"[ \t]#+[^\s#]", comment):  # it may be the rest of a password
+    if with_shell_forms and (rest := _BEFORE_COMMENT.match(text, position)):
+        end = rest.end("comment")
+        if re.match(r"[ \t]#+[^\s#]", rest["comment"]):  # it may be the rest of a password
             doubt = "ends before `#`; quote the value if the rest belongs to it, or else put a space after `#`"
     else:
         rest = _UNQUOTED_PART.match(text, position)
         assert rest is not None
         end = rest.end()
-        if not with_comment and re.search(r"[ \t]#", rest[0]):
+        if not with_shell_forms and re.search(r"[ \t]#", rest[0]):
             doubt = "has a comment on its line, which becomes part of the value"
+    if with_shell_forms and "\u00a0" in rest[0]:
+        doubt = doubt or "has a no-break space (U+00A0); type a space, or quote the value if you mean that character"
     # Each match is an escaped character, or the blanks at the end. Escaped blanks stay.
     value += re.sub(r"\\(?:\n|\Z|(.))|(?<![ \t])[ \t]+\Z|(?<=\\[ \t])[ \t]+\Z", r"\1", rest[0].lstrip(" \t"))
     return _Value(value, text[start : rest.end()], end, doubt)

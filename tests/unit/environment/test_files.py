@@ -130,3 +130,15 @@ def test_every_reader_takes_export_and_comments_in_our_own_file(tmp_path: Path, 
 def test_a_file_that_systemd_reads_keeps_its_syntax(tmp_path: Path, name: str) -> None:
     root = node_with(tmp_path, {f"default/{name}": "export A=1\nB=2 # why\n"})
     assert read_environment(root).variables == {"B": "2 # why"}
+
+
+def test_a_remote_shell_may_be_copied_from_a_web_page(tmp_path: Path) -> None:
+    root = node_with(tmp_path, {"default/heartbeat": 'HA_SSH="ssh\u00a0-p\u00a02222 -i a#b"\n'})
+    assert Login.read(root).command_line("n2", ["true"]) == ["ssh", "-p", "2222", "-i", "a#b", "n2", "true"]
+
+
+def test_a_value_reaches_a_program_in_a_locale_that_lacks_its_characters(short_path: Path) -> None:
+    node_with(short_path, {"default/heartbeat": "HA_SSH=echo Zoë\n"})
+    environment = {"HA_ROOT": str(short_path), "LC_ALL": "C", "PYTHONUTF8": "0", "PYTHONCOERCECLOCALE": "0"}
+    output = subprocess.check_output([sys.executable, "-m", "ha.lib.ssh", "n2", "true"], env=environment)
+    assert output.decode() == "Zoë n2 true\n"

@@ -80,6 +80,7 @@ def test_our_own_file_may_have_export_and_comments(text: str, variables: dict[st
         ("export A=`secret`", [], "nothing is expanded"),
         ("export A=secret B=2", [], "several variables"),
         ("A=my #secret", ["my"], "quote the value"),
+        ("A=secret\u00a0# why", ["secret\u00a0# why"], "no-break space"),
     ],
 )
 def test_a_doubtful_line_of_a_shell_is_named(line: str, values: list[str], mistake: str) -> None:
