@@ -64,8 +64,10 @@ class Reception:
     def on_packet(self, wire: Wire, data: bytes) -> None:
         """Authenticate and handle a packet from the network.
 
-        An invalid one is dropped, and logged at a limited rate.
+        An invalid one is dropped, and logged at a limited rate. An empty one is a probe of `ha cluster add-node`.
         """
+        if not data:
+            return
         try:
             self._dispatch(wire, unpack(data, self.context.keys))
         except WireError as error:

@@ -68,3 +68,7 @@ def test_the_latest_sender_with_a_wrong_key_is_reported_despite_a_flood(world: W
 def test_a_host_with_many_ports_is_reported_once(world: World) -> None:
     noted(world, "10.0.0.7:694", *MANY_PORTS)
     assert unopened(world) == ["10.0.0.7:694", MANY_PORTS[-1]]
+
+
+def test_the_empty_probe_of_a_new_node_has_no_effect(world: World) -> None:
+    assert not world.step("a", Received(Wire("bcast eth0", "10.0.0.3:40000"), Packet(data=b"")))
