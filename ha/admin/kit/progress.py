@@ -17,6 +17,10 @@ Report: TypeAlias = Callable[[str], None]
 """Shows the operator a line of progress."""
 
 
+def silent(_text: str) -> None:
+    """A Report that shows nothing."""
+
+
 def wait_while(obstacle: Callable[[], T], timeout_s: float, poll_s: float = 0.1, clock: Clock = time) -> T:
     """Call `obstacle` until its result is false or the time is up, and at least once. Return the last result."""
     deadline = clock.monotonic() + timeout_s

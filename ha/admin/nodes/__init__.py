@@ -8,6 +8,7 @@ same command finishes an interrupted one. The command's node coordinates:
     admission                               installs and starts a new machine, and tests it in standby
     lockout                                 changes the keys, so that a former machine cannot join
     spreading                               changes the nodes and addresses in the other nodes' settings
+    port_test, port_findings                tests the cluster's port between the nodes, and words the result
     situation                               what a command has found; its refusals and warnings are pure functions
     cluster                                 reads and changes the running cluster
     facts                                   the state of the cluster, as `cluster` reads it
@@ -18,5 +19,7 @@ On each machine:
 
     node                    serves the requests
     reading                 reads the node's settings
+    probes                  sends and receives the packets of the port's test
+    firewalls               finds the firewalls in effect, and their commands
     ha_cf, corosync_conf    edit the text of these files
 """

@@ -7,7 +7,7 @@ A node counts for quorum before it runs. To keep that time short, the machine is
 from __future__ import annotations
 
 from ha.admin.kit.peers import refuse
-from ha.admin.kit.progress import Report
+from ha.admin.kit.progress import Report, silent
 from ha.admin.kit.shell import Shell
 from ha.admin.nodes.admission import Admission
 from ha.admin.nodes.cluster import LiveCluster
@@ -25,7 +25,14 @@ from ha.heartbeat.model.ha_cf import MAX_NODES
 
 class Addition:
     def __init__(
-        self, shell: Shell, cluster: LiveCluster, new: plan.Node, timeout_s: float, *, tests_fencing: bool
+        self,
+        shell: Shell,
+        cluster: LiveCluster,
+        new: plan.Node,
+        timeout_s: float,
+        *,
+        tests_fencing: bool,
+        announce: Report = silent,
     ) -> None:
         """Check the cluster and the machine. This changes nothing."""
         node, facts = new.name, cluster.facts()
@@ -35,9 +42,10 @@ class Addition:
         self._machine, _ = find_machine(shell, node, [(each,) for each in new.addresses])
         self._role = situation.role_of(self._machine)
         self._spreading = Spreading(shell.root, peers_of(shell, timeout_s), situation)
-        self._admission = Admission(shell, cluster, situation, timeout_s, tests_fencing=tests_fencing)
+        self._admission = Admission(shell, cluster, situation, timeout_s, announce, tests_fencing=tests_fencing)
         self.is_done = self._role == "node" and self._record.load() is None
         self.fences = self._admission.fences and self._role != "node"
+        self.links = situation.links(new.addresses)
         self._shell = shell
         self._locks_out = node in facts.deleted and not situation.has_keys(self._machine)
         """A former machine of this name may still have the keys, as after `ha membership go-on-without`."""

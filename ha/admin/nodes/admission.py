@@ -25,8 +25,17 @@ WAIVER = "--no-fence-test"
 
 class Admission:
     def __init__(
-        self, shell: Shell, cluster: LiveCluster, situation: Situation, timeout_s: float, *, tests_fencing: bool
+        self,
+        shell: Shell,
+        cluster: LiveCluster,
+        situation: Situation,
+        timeout_s: float,
+        announce: Report,
+        *,
+        tests_fencing: bool,
     ) -> None:
+        """`announce` gets each long step before it begins."""
+        self._announce = announce
         self._shell, self._cluster, self._situation, self._timeout_s = shell, cluster, situation, timeout_s
         self._peers, self._node = peers_of(shell, timeout_s), situation.node
         self.fences = tests_fencing and situation.facts.has_fencing
@@ -44,12 +53,15 @@ class Admission:
         request = requests.Install(self._situation.identity, self._situation.settings.layer, copy, addresses)
         for text in (*self._peers.ask(self._node, request, list[str]), "the settings and keys are installed"):
             report(f"{self._node}: {text}")
+        self._announce(f"probing the resources on {self._node}")
         if active := self._peers.ask(self._node, requests.Probe(self._cluster.cib()), list[str]):
             lines = (*(f"on {self._node}: {text}" for text in active), "The cluster would restart such a service. ")
             raise ClientError(Exit.UNSAFE, "\n".join(lines), "Stop it there, and keep it from starting at boot")
 
     def start(self, like: NodeCopy | None) -> None:
+        self._announce(f"starting {self._node}")
         self._peers.ask(self._node, requests.Start(self._timeout_s, like), object)
+        self._announce(f"waiting up to {self._timeout_s:g} s until {self._node} is online")
         self._cluster.await_online([self._node])
 
     def test(self, report: Report) -> None:
@@ -58,6 +70,7 @@ class Admission:
         boot_id = self._peers.ask(node, requests.Hold(), str)
         require_moved(self._cluster.evacuate(node))
         report(f"{node} is online, in standby")
+        self._announce(f"checking whether {node} is ready")
         if not (missing := self._cluster.findings(node)):
             report(f"{node} passes the drill")
             missing = self._test_fencing(boot_id, report) if self.fences else []
@@ -83,6 +96,7 @@ class Admission:
             nonlocal machine
             return (machine := self._survey()) is None
 
+        self._announce(f"waiting up to {self._timeout_s:g} s until {node} has booted")
         wait_while(is_away, self._timeout_s, POLL_S)
         if machine is None:
             return [f"{node} has not come back within {self._timeout_s:g} s of its fencing; switch it on"]

@@ -12,7 +12,7 @@ from lxml import etree
 
 from ha.admin.backup import stored_state
 from ha.admin.kit.peers import on_all, refuse
-from ha.admin.kit.progress import Report
+from ha.admin.kit.progress import Report, silent
 from ha.admin.kit.shell import Shell
 from ha.admin.node_copy.lending import for_another_node
 from ha.admin.node_copy.model import NodeCopy
@@ -53,8 +53,8 @@ class Creation:
         reasons = [f"on {node}: {text}" for node, texts in answers.items() for text in texts]
         refuse(Exit.UNSATISFIED, reasons, "Then run the command again")
 
-    def run(self, await_quorum: Callable[[Sequence[str]], None], report: Report) -> None:
-        """Finish the cluster whose first node this machine has become."""
+    def run(self, await_quorum: Callable[[Sequence[str]], None], report: Report, announce: Report = silent) -> None:
+        """Finish the cluster whose first node this machine has become. `announce` gets each long step before it."""
         root, peers = self._shell.root, self._peers
         with ClientError.wrapping(OSError, Exit.IO_ERROR):
             copy = for_another_node(read_copy(root))
@@ -66,6 +66,8 @@ class Creation:
         for node, notes in peers.ask_all(installs, list[str]).items():
             for text in (*notes, "the settings and keys are installed"):
                 report(f"{node}: {text}")
+        announce(f"starting {', '.join(self._nodes)}")
         peers.send(requests.Start(self._timeout_s, self._units), self._nodes)
+        announce(f"waiting up to {self._timeout_s:g} s until all nodes are online")
         await_quorum(self._nodes)
         peers.send(requests.Release(is_ready=True), self._addresses)

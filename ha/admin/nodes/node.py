@@ -14,7 +14,7 @@ from ha.admin.kit.shell import own_name
 from ha.admin.node_copy import installing
 from ha.admin.node_copy.model import Entry, NodeCopy
 from ha.admin.node_copy.places import HA_CF, NODEINFO
-from ha.admin.nodes import corosync_conf, ha_cf, requests
+from ha.admin.nodes import corosync_conf, firewalls, ha_cf, probes, requests
 from ha.admin.nodes.reading import HaCfFile, settings_of
 from ha.admin.nodes.requests import Addresses, Identity, Machine, Request
 from ha.admin.services import Services
@@ -55,6 +55,10 @@ class Node(Server):
         match request:
             case requests.Survey():
                 return self._survey(request)
+            case requests.SendProbes(routes, wait_s):
+                return probes.exchange(routes, wait_s, may_bind=not self._services.is_running())
+            case requests.AskFirewalls(own, direction):
+                return firewalls.openings(own, direction)
             case requests.Inspect(layer, copy):
                 occupied = occupying_files(root, layer) if self._newcomer() is None else ()
                 files = [f"{path} belongs to another cluster: move it away" for path in occupied]
@@ -94,7 +98,8 @@ class Node(Server):
             except (ConfigError, HaCfError) as error:
                 mistake = str(error)
         held = tuple(each for each in request.addresses if is_own_address(each.host))
-        return Machine(root.boot_id(), held, self._services.is_running(), files, self._newcomer(), settings, mistake)
+        is_running = self._services.is_running()
+        return Machine(root.boot_id(), held, is_running, files, self._newcomer(), settings, mistake, sends_probes=True)
 
     def _install(self, request: requests.Install) -> list[str]:
         root, newcomer = self._root, self._newcomer()

@@ -14,6 +14,7 @@ from ha.admin.nodes.requests import Identity, Network, Settings
 from ha.admin.setup.own import LOOPBACK, address_towards
 from ha.admin.setup.plan import Address, PlanError
 from ha.corosync.io import conf
+from ha.corosync.model import links
 from ha.corosync.model.conf import CorosyncConfError
 from ha.corosync.model.keys import node_prefixes
 from ha.heartbeat.io import host_names
@@ -60,7 +61,8 @@ class HaCfFile:
         return self._address(host, line.address.port)
 
     def networks(self) -> tuple[Network, ...]:
-        return tuple(Network(tuple(map(self.meaning, each)), self._own(each)) for each in ha_cf.networks_in(self.text))
+        networks, port = ha_cf.networks_in(self.text), self._parsed.udpport
+        return tuple(Network(tuple(map(self.meaning, each)), self._own(each), port) for each in networks)
 
     def _host(self, line: ha_cf.Line) -> str:
         return self._names.get((line.address.host, 6 if line.kind == "ucast6" else 4), line.address.host)
@@ -91,7 +93,8 @@ def _links(file: conf.Conf, own_id: int) -> tuple[Network, ...]:
         words = {node_id: file.values.get(f"{prefix}ring{link}_addr") for node_id, prefix in prefixes.items()}
         found = {key: [Address(str(x)) for x in file.host.resolve(word)] for key, word in words.items() if word}
         own = next((each for each in found.get(own_id, ()) if is_own_address(each.host)), None)
-        networks.append(Network(tuple(each for addresses in found.values() for each in addresses), own))
+        port = links.port_of(file.values, link) if links.is_knet_over_udp(file.values, link) else 0
+        networks.append(Network(tuple(each for addresses in found.values() for each in addresses), own, port))
     return tuple(networks)
 
 

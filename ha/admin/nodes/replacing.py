@@ -8,7 +8,7 @@ precede the test of the fencing, because a device that still points at the forme
 from __future__ import annotations
 
 from ha.admin.kit.peers import refuse
-from ha.admin.kit.progress import Report
+from ha.admin.kit.progress import Report, silent
 from ha.admin.kit.shell import Shell
 from ha.admin.nodes.admission import Admission, require_moved
 from ha.admin.nodes.cluster import LiveCluster
@@ -27,7 +27,7 @@ FORCE = "To accept that, add --force"
 class Replacement:
     def __init__(
         self, shell: Shell, cluster: LiveCluster, node: str, given: Addresses, timeout_s: float, *,
-        tests_fencing: bool, force: bool = False,
+        tests_fencing: bool, force: bool = False, announce: Report = silent,
     ) -> None:  # fmt: skip
         """Check the cluster and the machine. This changes nothing. Without `given`, the node keeps its addresses."""
         facts = cluster.facts()
@@ -37,9 +37,10 @@ class Replacement:
         self._shell, self._cluster, self._record = shell, cluster, Unfinished(shell.root, "replace-node", node)
         self._situation = situation = find_situation(shell, facts, node)
         self._spreading = Spreading(shell.root, peers_of(shell, timeout_s), situation)
-        self._admission = Admission(shell, cluster, situation, timeout_s, tests_fencing=tests_fencing)
+        self._admission = Admission(shell, cluster, situation, timeout_s, announce, tests_fencing=tests_fencing)
         self._is_online, self._begun = node in facts.online, self._record.load()
         self._machine, self.addresses = find_machine(shell, node, self._candidates(given))
+        self.links = situation.links(self.addresses)
         role, has_keys = situation.role_of(self._machine), situation.has_keys(self._machine)
         if self._is_online and not has_keys:
             raise self._still_online()

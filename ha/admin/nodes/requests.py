@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from typing import TypeAlias
+from typing import Literal, TypeAlias
 
 from msgspec import Struct
 
@@ -33,6 +33,8 @@ class Network(Struct, frozen=True):
     listed: Addresses
     own: Address | None
     """This node's address, which need not be listed. None if the machine has no route to the network."""
+    port: int = 0
+    """The UDP port of the addresses that have none. 0 if probes cannot test it, and from release 0.4.0."""
 
 
 class Settings(Struct, frozen=True):
@@ -67,6 +69,53 @@ class Machine(Struct, frozen=True):
     settings: Settings | None
     mistake: str = ""
     """Why there are files but no settings."""
+    sends_probes: bool = False
+    """It serves SendProbes and AskFirewalls, which release 0.4.0 does not."""
+
+
+class Route(Struct, frozen=True):
+    """This machine's address on a link and another's, both with their port."""
+
+    own: Address
+    other: Address
+
+
+class SendProbes(Struct, frozen=True, tag=True):
+    """Send probes to the other machines, which do the same. The answer is a list with a Passage for each route."""
+
+    routes: tuple[Route, ...]
+    wait_s: float
+
+
+Sending: TypeAlias = Literal["sent", "unreachable", "forbidden"]
+"""With "unreachable", the network has reported that. With "forbidden", the machine's own firewall has dropped them."""
+
+
+class Passage(Struct, frozen=True):
+    has_arrived: bool
+    """A probe of the other machine has reached this one's port."""
+    sending: Sending = "sent"
+    """What is known of this machine's own probes."""
+    obstacle: str = ""
+    """Why this machine could not take part."""
+
+
+Direction: TypeAlias = Literal["input", "output"]
+
+
+class AskFirewalls(Struct, frozen=True, tag=True):
+    """The answer is a list of Opening, for the packets at this address of the machine that go to this port."""
+
+    own: Address
+    direction: Direction
+
+
+class Opening(Struct, frozen=True):
+    """The command that opens a port in one firewall."""
+
+    firewall: str
+    command: str
+    is_permanent: bool
 
 
 class Inspect(Struct, frozen=True, tag=True):
@@ -136,6 +185,5 @@ class Release(Struct, frozen=True, tag=True):
     is_ready: bool
 
 
-Request: TypeAlias = (
-    Survey | Inspect | Install | Probe | EditHaCf | EditCorosync | Reload | Start | Halt | Hold | Release
-)
+_Examination: TypeAlias = Survey | SendProbes | AskFirewalls | Inspect | Probe
+Request: TypeAlias = _Examination | Install | EditHaCf | EditCorosync | Reload | Start | Halt | Hold | Release

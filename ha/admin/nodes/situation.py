@@ -13,6 +13,7 @@ from ha.admin.kit.lock import OPTIONAL_TIMEOUT_S
 from ha.admin.kit.peers import refuse
 from ha.admin.kit.shell import Shell
 from ha.admin.nodes.facts import Facts
+from ha.admin.nodes.port_test import Link
 from ha.admin.nodes.requests import Addresses, Identity, Machine, Settings, Survey, peers_of
 from ha.admin.setup import plan
 from ha.admin.setup.plan import Address
@@ -73,6 +74,18 @@ class Situation(Struct, frozen=True):
         if self.absent or any(x.own not in listed for each in self.others.values() for x in each.networks):
             return ()
         return tuple(address for each in self.spare() for address in each if address not in wanted)
+
+    def links(self, addresses: Addresses) -> list[Link]:
+        """Return the links between the other online nodes and the node at these addresses, as probes can test them."""
+        links: list[Link] = []
+        listed = self.listed()
+        for number, (network, address) in enumerate(zip(self.settings.networks, addresses, strict=False)):
+            if network.port:
+                # A node whose own address is not listed may be behind NAT, where probes to that address get lost.
+                owns = ((name, each.networks[number].own) for name, each in self.others.items())
+                ends = {name: own if own in listed else None for name, own in owns} | {self.node: address}
+                links.append({name: end and end.with_port(network.port) for name, end in ends.items()})
+        return links
 
     def require_fitting(self, addresses: Addresses) -> None:
         """Raise ClientError unless the node can have these addresses."""

@@ -44,6 +44,10 @@ class Address(Struct, frozen=True):
     def is_ipv6(self) -> bool:
         return ":" in self.host
 
+    def with_port(self, default: int) -> Address:
+        """Return the address with its own port, or else with this one."""
+        return Address(self.host, self.port or default)
+
     def __str__(self) -> str:
         host = f"[{self.host}]" if self.is_ipv6 and self.port else self.host
         return f"{host}:{self.port}" if self.port else host

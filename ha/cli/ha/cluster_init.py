@@ -15,6 +15,7 @@ from ha.admin.kit import systemd
 from ha.admin.kit.lock import cluster_lock
 from ha.admin.kit.progress import unfinished
 from ha.admin.nodes.creating import Creation
+from ha.admin.nodes.port_test import Link, PortTest, links_of
 from ha.admin.nodes.unfinished import Unfinished
 from ha.admin.setup import corosync, plan
 from ha.admin.setup.keys import HEADER, new_keys
@@ -39,7 +40,7 @@ from ha.cli.ha.cluster_files import (
 )
 from ha.cli.ha.conventions import examples, warn_if_given
 from ha.cli.ha.joining import own_invitation
-from ha.cli.ha.node_shell import shell_of, timeout_option, warn_of_names
+from ha.cli.ha.node_shell import announce, shell_of, timeout_option, warn_of_names
 from ha.cli.render import json_answer, terminal
 from ha.client import configuration
 from ha.client.errors import ClientError
@@ -124,7 +125,8 @@ def init(
 
     if everywhere:
         arguments = hashlib.sha256(repr((name, members, layer, ha_cf, initial.xml)).encode()).hexdigest()
-        _create_all(root, name, members, own, layer, files, arguments, store_secrets, timeout, dry_run=dry_run)
+        links = links_of(members, layer, parse(ha_cf, "ha.cf").udpport)
+        _create_all(root, name, members, own, layer, links, files, arguments, store_secrets, timeout, dry_run=dry_run)
         if lacks_fencing and not dry_run:
             terminal.line("Next, add a fence device: until then no resource is started.")
     else:
@@ -139,8 +141,8 @@ def init(
 
 
 def _create_all(
-    root: Root, name: str, members: Sequence[Node], own: Node, layer: ClusterLayer, files: list[NewFile],
-    arguments: str, store_secrets: Callable[[], None], timeout_s: float, *, dry_run: bool,
+    root: Root, name: str, members: Sequence[Node], own: Node, layer: ClusterLayer, links: Sequence[Link],
+    files: list[NewFile], arguments: str, store_secrets: Callable[[], None], timeout_s: float, *, dry_run: bool,
 ) -> None:  # fmt: skip
     """Write `files` here, and finish the cluster. `arguments` tells an interrupted run of this command from others."""
     shell, names = shell_of(root, own.name, "init --all"), [each.name for each in members]
@@ -156,9 +158,12 @@ def _create_all(
                 file.path.unlink(missing_ok=True)
         if not has_begun:
             require_room(root, files)
+        announce(f"checking {', '.join(names)}")
         with terminal.progress("checking the machines"):
             work = Creation(shell, name, members, layer, timeout_s, has_begun=has_begun)
             lock.require_free(names)
+            ports = PortTest(shell, links, announce)
+            terminal.warn(*ports.warnings())
         json_answer.add_fields(nodes=names)
         if not has_begun:
             if not dry_run:
@@ -169,7 +174,8 @@ def _create_all(
             return
         with unfinished(lambda: "The cluster is not complete yet. "), terminal.progress("starting all nodes"):
             store_secrets()
-            work.run(lambda nodes: starting.await_quorum(root, nodes, timeout_s), terminal.line)
+            with ports.explaining():
+                work.run(lambda nodes: starting.await_quorum(root, nodes, timeout_s), terminal.line, announce)
         record.end()
     warn_of_names(shell)
     if not root.prefix and not systemd.has_units(root):

@@ -17,6 +17,7 @@ from ha.admin.nodes.adding import Addition
 from ha.admin.nodes.admission import WAIVER
 from ha.admin.nodes.cluster import LiveCluster
 from ha.admin.nodes.lockout import repair_keys
+from ha.admin.nodes.port_test import PortTest
 from ha.admin.nodes.removing import Removal
 from ha.admin.nodes.replacing import Replacement
 from ha.admin.nodes.unfinished import Unfinished
@@ -24,7 +25,7 @@ from ha.admin.setup import plan
 from ha.cib.language.node_names import node_key
 from ha.cli.ha.changing import ask_to_go_ahead, show_result
 from ha.cli.ha.conventions import examples, root_option
-from ha.cli.ha.node_shell import shell_of, timeout_option, warn_of_names
+from ha.cli.ha.node_shell import announce, shell_of, timeout_option, warn_of_names
 from ha.cli.render import json_answer, terminal
 from ha.cli.render.problems import problem_lines
 from ha.cli.render.screen import standard_output
@@ -66,9 +67,13 @@ def add_node(node: str, yes: bool, is_waived: bool, dry_run: bool, timeout: floa
     """
     new = plan.read_node(node)
     with _working(root, "ha cluster add-node NODE", dry_run=dry_run) as (shell, lock):
+        announce(f"checking the cluster and {new.name}")
         with terminal.progress(f"checking {new.name}"):
-            work = Addition(shell, LiveCluster(root, timeout), new, timeout, tests_fencing=not is_waived)
+            cluster = LiveCluster(root, timeout)
+            work = Addition(shell, cluster, new, timeout, tests_fencing=not is_waived, announce=announce)
             lock.require_free([new.name])
+            ports = PortTest(shell, work.links, announce, only=new.name)
+            terminal.warn(*ports.warnings())
         json_answer.add_fields(node=new.name, fence_test=work.fences)
         terminal.warn(*work.risks())
         if work.is_done:
@@ -79,7 +84,11 @@ def add_node(node: str, yes: bool, is_waived: bool, dry_run: bool, timeout: floa
         else:
             if work.fences and not yes:
                 ask_to_go_ahead(_fencing_of(new.name), f"To leave that test out, add {WAIVER}")
-            with unfinished(lambda: f"{new.name} is not in service yet. "), terminal.progress(f"adding {new.name}"):
+            with (
+                unfinished(lambda: f"{new.name} is not in service yet. "),
+                terminal.progress(f"adding {new.name}"),
+                ports.explaining(),
+            ):
                 result = work.run(terminal.line)
             _conclude(f"{new.name} is a node of the cluster, and may run resources", result)
     _show_readiness(root, shell)
@@ -107,11 +116,16 @@ def replace_node(node: str, yes: bool, is_waived: bool, force: bool, dry_run: bo
     wanted = plan.read_node(node) if "=" in node else plan.Node(node_key(node), ())
     name, given, cluster = wanted.name, wanted.addresses, LiveCluster(root, timeout)
     with _working(root, "ha cluster replace-node NODE", dry_run=dry_run) as (shell, lock):
+        announce(f"checking the cluster and {name}")
         with terminal.progress(f"checking {name}"):
             if not dry_run and Unfinished(root, "replace-node", name).load():
                 repair_keys(shell, cluster, name, terminal.line)
-            work = Replacement(shell, cluster, name, given, timeout, tests_fencing=not is_waived, force=force)
+            work = Replacement(
+                shell, cluster, name, given, timeout, tests_fencing=not is_waived, force=force, announce=announce
+            )
             lock.require_free([name])
+            ports = PortTest(shell, work.links, announce, only=name)
+            terminal.warn(*ports.warnings())
         addresses = ", ".join(map(str, work.addresses))
         json_answer.add_fields(node=name, fence_test=work.fences)
         terminal.warn(*work.risks())
@@ -123,7 +137,11 @@ def replace_node(node: str, yes: bool, is_waived: bool, force: bool, dry_run: bo
         effects += [f"moves the resources off {name}, and restarts it"] * (work.restarts and not work.is_new)
         if effects and not yes:
             ask_to_go_ahead(", and ".join(effects), f"To leave that test out, add {WAIVER}" * work.fences)
-        with unfinished(lambda: f"{name} is not in service yet. "), terminal.progress(f"replacing {name}"):
+        with (
+            unfinished(lambda: f"{name} is not in service yet. "),
+            terminal.progress(f"replacing {name}"),
+            ports.explaining(),
+        ):
             result = work.run(terminal.line)
         _conclude(f"{name} runs on its new machine" if work.is_new else f"{name} has the address {addresses}", result)
     _show_readiness(root, shell)

@@ -8,7 +8,7 @@ import click
 from ha.admin.kit.server import require_root
 from ha.admin.kit.shell import Shell, playground_folder
 from ha.cli.ha.conventions import DEFAULT_TIMEOUT, Duration
-from ha.cli.render import terminal
+from ha.cli.render import json_answer, terminal
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.source.workers import require_running_cluster
@@ -33,6 +33,12 @@ def shell_of(root: Root, own: str, command: str) -> Shell:
     if playground_folder(root) is not None:
         raise ClientError(Exit.UNIMPLEMENTED, "a playground has a fixed set of nodes", "see: ha playground up --help")
     return open_shell(root, own)
+
+
+def announce(text: str) -> None:
+    """Print the step that begins, also into a pipe. It goes to standard error, and is left out for JSON."""
+    if not json_answer.is_wanted():
+        terminal.line(terminal.Styled(text, "dim"), err=True)
 
 
 def warn_of_names(shell: Shell) -> None:

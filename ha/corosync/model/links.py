@@ -40,8 +40,16 @@ def addresses_of_others(keys: Mapping[str, str], node: str) -> list[str]:
     for match in filter(None, map(_NODE_ADDRESS.fullmatch, keys)):
         address, link = keys[match[0]], int(match[2])
         if keys.get(f"{match[1]}name", address).lower() != node:
-            found.append(f"{address} port {number_of(keys, _key(link, 'mcastport')) or DEFAULT_PORT + link}")
+            found.append(f"{address} port {port_of(keys, link)}")
     return found
+
+
+def port_of(keys: Mapping[str, str], link: int) -> int:
+    return number_of(keys, _key(link, "mcastport")) or DEFAULT_PORT + link
+
+
+def is_knet_over_udp(keys: Mapping[str, str], link: int) -> bool:
+    return keys.get("totem.transport", "knet") == "knet" and keys.get(_key(link, "knet_transport"), "udp") == "udp"
 
 
 class _Links:
