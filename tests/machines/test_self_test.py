@@ -101,7 +101,7 @@ def test_a_closed_port_fails_before_anything_is_started():
         subprocess.run(["nsenter", "--target", str(cluster["n2"].init), "--net", "nft", DROP], check=True)
         checks = results(cluster, f"{FENCING} --yes")
         assert (named(checks, "failed"), named(checks, "passed")) == (["firewall"], ["removal"])
-        assert checks["firewall"]["detail"].startswith("no packet reaches UDP port 694 of n2 at 192.0.2.2; open it")
+        assert checks["firewall"]["detail"].startswith("no packet reaches UDP port 694 of n2 at 192.0.2.2. No firewall")
         assert "\n" not in checks["firewall"]["detail"]
 
 

@@ -14,6 +14,8 @@ from ha.admin.kit.peers import Peers, on_all, refuse
 from ha.admin.kit.server import lock_folder
 from ha.admin.kit.shell import Shell
 from ha.admin.nodes import requests as node_requests
+from ha.admin.nodes.port_findings import remedy_for
+from ha.admin.nodes.port_test import openings_on
 from ha.admin.nodes.requests import Machine
 from ha.admin.nodes.situation import find_machine, occupied
 from ha.admin.self_test.requests import (
@@ -103,12 +105,13 @@ class Pair:
     def reload(self, node: str) -> None:
         self._shell.run(node, "systemctl", "reload", "heartbeat", timeout_s=self.timeout_s)
 
-    def closed_ports(self, own: Address, other: Address) -> list[tuple[str, Address]]:
-        """Return those of the two nodes' addresses that the other's packets do not reach, each with its node."""
+    def closed_ports(self, own: Address, other: Address) -> list[tuple[str, Address, str]]:
+        """Return the node, its address and the remedy for each of the two that the other's packets do not reach."""
         token = secrets.token_hex(8)
         exchanges = {self.own: Exchange(own, other, token), self.other: Exchange(other, own, token)}
         arrived = self._peers.ask_all(exchanges, bool)
-        return [(node, exchanges[node].own) for node in self.names if not arrived[node]]
+        closed = ((node, exchanges[node].own) for node in self.names if not arrived[node])
+        return [(node, at, remedy_for(node, openings_on(self._shell, node, at, "input"))) for node, at in closed]
 
     def prepare(self) -> None:
         self._peers.send(Prepare(), self.names)

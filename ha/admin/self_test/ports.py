@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Tests whether the other machine's packets reach a UDP port of this one. Both machines run this at the same time."""
+"""Tests whether the other machine's packets reach a UDP port of this one. Both machines run this at the same time.
+
+The other machine may have release 0.4.0, which does not know the probes of `ha.admin.nodes.probes`.
+"""
 
 from __future__ import annotations
 

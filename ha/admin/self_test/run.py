@@ -11,14 +11,13 @@ import msgspec
 from ha.admin import starting
 from ha.admin.kit.progress import wait_while
 from ha.admin.nodes.cluster import LiveCluster
+from ha.admin.nodes.port_test import links_of
 from ha.admin.self_test import verdicts
 from ha.admin.self_test.pair import Pair
 from ha.admin.self_test.requests import CLUSTER, UNIT
 from ha.admin.self_test.verdicts import Observations, Outcome, Result
-from ha.admin.setup.plan import Address
 from ha.client.errors import ClientError
 from ha.client.status.reading import read_status
-from ha.corosync.model import links
 from ha.heartbeat.model.ha_cf import DEFAULT_PORT
 from ha.lib.errors import Error
 from ha.lib.masking import mask
@@ -111,10 +110,8 @@ class SelfTest:
 
     def _firewall(self) -> Outcome:
         pair, ports, closed = self._pair, [], []
-        addresses = {each.name: each.addresses for each in pair.members}
-        for link, both in enumerate(zip(addresses[pair.own], addresses[pair.other], strict=True)):
-            usual = links.DEFAULT_PORT + link if self._settings.layer == "corosync" else DEFAULT_PORT
-            own, other = (Address(each.host, each.port or usual) for each in both)
+        for link in links_of(pair.members, self._settings.layer, DEFAULT_PORT):
+            own, other = link[pair.own], link[pair.other]
             ports += [own.port, other.port]
             closed += pair.closed_ports(own, other)
         return verdicts.firewall(pair.systems, ports, closed)

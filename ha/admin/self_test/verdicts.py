@@ -17,10 +17,6 @@ DOMAIN = "cluster_t"
 SHOWN_DENIALS = 20
 _REAL_TIME = ("apphbd", "heartbeat", "ccm")
 _LOCKED: dict[ClusterLayer, tuple[str, ...]] = {"heartbeat": ("apphbd", "heartbeat"), "corosync": ("apphbd",)}
-_OPENING = {
-    "firewalld": "run there: firewall-cmd --permanent --add-port={port}/udp && firewall-cmd --reload",
-    "ufw": "run there: ufw allow {port}/udp",
-}
 
 Result: TypeAlias = Literal["passed", "failed", "not checked"]
 Systems: TypeAlias = Mapping[str, System]
@@ -38,12 +34,11 @@ def judged(faults: Iterable[str], if_none: str) -> Outcome:
     return Outcome("failed", found) if found else Outcome("passed", if_none)
 
 
-def firewall(systems: Systems, ports: Iterable[int], closed: Iterable[tuple[str, Address]]) -> Outcome:
-    """`closed` has each node and address at which no packet of the other node has arrived."""
+def firewall(systems: Systems, ports: Iterable[int], closed: Iterable[tuple[str, Address, str]]) -> Outcome:
+    """`closed` has each node and address at which no packet of the other node has arrived, with the remedy."""
     faults = (
-        f"no packet reaches UDP port {address.port} of {node} at {address.host}; "
-        + _OPENING.get(systems[node].firewall, "open it on the machine and in the network").format(port=address.port)
-        for node, address in closed
+        f"no packet reaches UDP port {address.port} of {node} at {address.host}. {remedy}"
+        for node, address, remedy in closed
     )
     active = ", ".join(f"{each.firewall} on {node}" for node, each in systems.items() if each.firewall)
     listed = ", ".join(map(str, dict.fromkeys(ports)))

@@ -137,9 +137,9 @@ def test_the_service_must_run_on_the_wanted_node_alone(pids, result):
     assert verdicts.service(pair(*(replace(RUNNING, service_pid=pid) for pid in pids)), "n1", "").result == result
 
 
-def test_a_closed_port_gets_the_command_of_the_machines_firewall():
-    outcome = verdicts.firewall(pair(RHEL), [694], [("n2", Address("192.0.2.2", 694))])
-    assert outcome.result == "failed" and "firewall-cmd --permanent --add-port=694/udp" in outcome.detail
+def test_a_closed_port_fails_with_its_remedy():
+    outcome = verdicts.firewall(pair(RHEL), [694], [("n2", Address("192.0.2.2", 694), "Open it")])
+    assert (outcome.result, outcome.detail) == ("failed", "no packet reaches UDP port 694 of n2 at 192.0.2.2. Open it")
 
 
 def free_address():
