@@ -85,7 +85,11 @@ def check_way(root: Root, files: list[NewFile], force: bool, *, changes_layer: b
 
 def require_room(root: Root, files: list[NewFile]) -> None:
     """Raise ClientError or OSError unless `write_files` would replace no cluster."""
-    _replaced(root, files, force=False)
+    try:
+        _replaced(root, files, force=False)
+    except ClientError as error:  # `init --all` refuses --force, and the files may belong to a running node
+        remedy = "To replace it, first run on each of its nodes: ha cluster destroy"
+        raise ClientError(error.code, error.text, remedy) from error
 
 
 def write_files(root: Root, files: list[NewFile], dry_run: bool, force: bool, *, changes_layer: bool = False) -> None:

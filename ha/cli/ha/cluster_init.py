@@ -213,7 +213,8 @@ def _own_node(members: Sequence[Node], name: str) -> Node:
         raise PlanError(f"this node, {name!r}, is not one of {known}: ", "add --self NAME, or run this on one of them")
     for address in own.addresses:
         if not is_own_address(address.host):
-            raise PlanError(f"{own.name}'s address {address.host} is not this machine's: is this another node?")
+            text = f"{own.name}'s address {address.host} is not this machine's: "
+            raise PlanError(text, "correct it in --node, or add --self NAME if this is another node")
     return own
 
 

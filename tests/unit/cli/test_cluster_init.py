@@ -289,3 +289,15 @@ def test_a_new_cluster_drills_every_hour(folder: Path) -> None:
     assert init(folder).exit_code == 0
     first = view_of((Root.choose(folder / "a").cib_dir / "cib.xml").read_bytes(), 0)
     assert first.options.resource_drill_interval_ms == 3_600_000
+
+
+def test_all_on_a_node_of_a_cluster_advises_to_destroy_that(folder: Path) -> None:
+    assert init(folder).exit_code == 0
+    again = init(folder, "--all")
+    assert again.exit_code == Exit.EXISTS
+    assert again.stderr.endswith("To replace it, first run on each of its nodes: ha cluster destroy\n")
+
+
+def test_a_mistyped_own_address_has_a_remedy(folder: Path) -> None:
+    result = call("init", "trial", "--node", "a=203.0.113.99", "--self", "a", "--root", folder)
+    assert result.exit_code == Exit.USAGE and "is not this machine's: correct it in --node" in result.stderr
