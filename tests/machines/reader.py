@@ -8,7 +8,11 @@ from tests.machines.cluster import TIMEOUT_S
 
 REPEATED = ("curl ", "ha status")
 """Commands that only read. The reader repeats them until the cluster has converged."""
-DEBIAN_12 = {"fence-agents-virsh": "fence-agents", "fence-agents-apc": "fence-agents inetutils-telnet"}
+DEBIAN_12 = {
+    "fence-agents-virsh": "fence-agents",
+    "fence-agents-apc": "fence-agents inetutils-telnet",
+    "fence-agents-ipmilan": "fence-agents ipmitool",
+}
 """The names of packages that the pages give for Debian 12, in place of those in their commands."""
 
 

@@ -322,8 +322,10 @@ class _Command:
             lambda number: GetMetadata(request_id=number, agent_class="stonith", agent_type=agent),
             worker="lrmd",
         )
+        if answer.rc == 5:
+            raise ClientError(Exit.NOT_INSTALLED, with_package(f"{agent}: {answer.reason}", agent))
         if answer.rc != 0:
-            raise ClientError(Exit.NOT_INSTALLED if answer.rc == 5 else Exit.ERROR, f"{agent}: {answer.reason}")
+            raise ClientError(Exit.ERROR, f"{agent}: {answer.reason}")
         return answer.xml
 
     def _run_agent(self, lines: Sequence[str]) -> CompletedProcess[str]:

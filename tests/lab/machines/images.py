@@ -284,6 +284,7 @@ def build_all() -> None:
         lambda: with_packages(debian(), "ansible-core", "python3-apt"),
         lambda: with_product(with_packages(debian(), "msmtp-mta")),
         lambda: with_product(corosync()),
+        lambda: with_product(with_packages(corosync(), "nftables")),
         lambda: with_product(quorum_device()),
         lambda: with_product(pacemaker_remote()),
         lambda: with_product(postgresql()),

@@ -55,6 +55,7 @@ with an invalid value has its default.
 | duration | `90` (seconds), `500ms`, `0.5s`, `1.5min`, `2h`, or ISO 8601: `PT5M`, `P1D` |
 | date | `2030-01-31`, `2030-031` or `2030-W05-4`, then optionally `18:00:00` and a zone (`Z`, `+01:00`) |
 
+In YAML and in `ha`, cluster options and resources' meta attributes also take days. `1d` is stored as `24h`.
 `ha` warns of a duration whose unit is unlikely: a round number such as `30000` without a unit, a timeout such as
 `30ms`, and `P5M`, which is five months.
 
