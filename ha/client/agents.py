@@ -9,7 +9,7 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.config.agents import CLASSES, Action, Agent, AgentError, Catalog, Metadata, Parameter, installed_catalog
 from ha.config.spelling import did_you_mean, nearest
-from ha.lib.fence_packages import local_package
+from ha.lib.fence_packages import install_remedy
 from ha.root import Root
 
 USUAL_CLASSES = ("ocf", "stonith", "systemd", "lsb", "heartbeat")
@@ -55,8 +55,7 @@ def metadata_of(root: Root, name: str) -> tuple[Agent, Metadata]:
     with ClientError.wrapping(AgentError, Exit.USAGE):
         agent = catalog.resolve(name)
     if not catalog.has(agent):
-        if package := local_package(agent.type):
-            remedy = f"install the package {package} on every node"
+        if remedy := install_remedy(agent.type):
             raise ClientError(Exit.NO_SUCH_OBJECT, f"agent {name!r} is not installed", remedy)
         suggestion = catalog.nearest(agent) or nearest(name, (each.type for each in catalog.agents("stonith")))
         raise ClientError(Exit.NO_SUCH_OBJECT, f"agent {name!r} is not installed", did_you_mean(suggestion))

@@ -50,7 +50,7 @@ def package_of(agent: str, os_release: Mapping[str, str]) -> str:
     return f"fence-agents-{SUFFIXES[agent]}"
 
 
-def local_package(agent: str) -> str:
+def _local_package(agent: str) -> str:
     """Return the package with a stock fence agent on this machine's system, or ""."""
     try:
         os_release = platform.freedesktop_os_release()
@@ -59,7 +59,13 @@ def local_package(agent: str) -> str:
     return package_of(agent, os_release)
 
 
+def install_remedy(agent: str) -> str:
+    """Return the remedy for a missing agent if it is a stock fence agent, or else ""."""
+    package = _local_package(agent)
+    return f"install the package {package} on every node" if package else ""
+
+
 def with_package(message: str, agent: str) -> str:
     """Return the message about a missing agent, followed by its package if it is a stock fence agent."""
-    package = local_package(agent)
+    package = _local_package(agent)
     return f"{message} (package {package})" if package else message

@@ -54,23 +54,24 @@ def test_from_the_readme_to_the_next_version_of_an_application():
         check_missing_agent(cluster)
 
         follow(cluster, blocks_below(PAGE, "Install the application") + blocks_below(PAGE, "Add it to the cluster"))
-        (first,) = cluster.hosts_of("shop-server")
+        (first,) = cluster.hosts_of("shop")
         assert len(cluster.hosts_of("nginx")) == 1
 
         with cluster.disturbing(*cluster.nodes):
             boots = cluster[first].boots
             cluster.to_be_fenced.append(first)
             follow(cluster, blocks_below(PAGE, "Fail over"), first)
+            (second,) = cluster.hosts_of("shop")
+            cluster[first].power_on()
             cluster[first].await_boot(after=boots)
-        (second,) = cluster.hosts_of("shop-server")
-        assert second != first
+        assert cluster.hosts_of("shop") == [second] != [first]
 
         # A version that cannot start leaves the old one in service.
         with cluster.disturbing(*cluster.nodes):
             failed = cluster.run(first, f"ln -sfn missing /opt/shop/current && ! ha resource move shop {first}")
             cluster.run(first, "ha resource clear shop && ln -sfn 1 /opt/shop/current && ha resource cleanup shop")
         assert f"start of shop-server failed on {first}" in failed
-        (fallback,) = cluster.hosts_of("shop-server")
+        (fallback,) = cluster.hosts_of("shop")
         assert fallback != first
 
         with page.fetching(cluster, *SHOP) as client, cluster.disturbing(fallback):

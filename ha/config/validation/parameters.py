@@ -15,7 +15,7 @@ from ha.config.spelling import VERY_SIMILAR, nearest
 from ha.config.validation.finding import Finding, Severity
 from ha.config.validation.remote_nodes import Whereabouts, meant_for_remote_nodes
 from ha.config.validation.tree import Pair, Tree, label
-from ha.lib.fence_packages import local_package
+from ha.lib.fence_packages import install_remedy
 from ha.stonith.model.agent_metadata import SET_BY_STONITHD
 from ha.stonith.model.device import FENCE_LEGACY, FENCE_WATCHDOG, NOT_OPTIONS, PORT
 from ha.stonith.model.sbd import FENCE_SBD
@@ -74,8 +74,7 @@ def _missing_agent(
 ) -> Iterator[Finding]:
     """Yield an error, unless a remote node may have the agent. A likely typo gets a warning even then."""
     text = f"resource {label(definition)}: agent {agent} is not installed on this node"
-    if on_remote_nodes is None and (package := local_package(agent.type)):
-        remedy = f"install the package {package} on every node"
+    if on_remote_nodes is None and (remedy := install_remedy(agent.type)):
         yield Finding("error", "agent", label(definition), "type", text, value=str(agent), remedy=remedy)
         return
     suggestion = catalog.nearest(agent)
