@@ -13,6 +13,8 @@ from tests.real.support.false_alarms import assert_no_false_alarm
 README = REPOSITORY / "README.md"
 PAGE = REPOSITORY / "docs/howto/own-application.md"
 SHOP = ("192.0.2.101", 8080)
+RECORDING = services.RECORDING.replace("%N", "%n")
+"""The witness sees the unit by its full name, because it takes `shop` for a member of the lab's own group."""
 HOSTS = {"every node": ("n1", "n2", "n3"), "the others": ("n1", "n3")}
 
 
@@ -25,7 +27,7 @@ def follow(cluster, typed, serving="n2"):
     for block in typed:
         if block.file == "shop.service":
             for machine in cluster.machines:
-                machine.write("/etc/systemd/system/shop.service", f"{block.text}\n{services.RECORDING}")
+                machine.write("/etc/systemd/system/shop.service", f"{block.text}\n{RECORDING}")
                 machine.run("systemctl daemon-reload")
         elif block.file:
             cluster["n1"].write(f"/root/{block.file}", block.text)
@@ -54,24 +56,24 @@ def test_from_the_readme_to_the_next_version_of_an_application():
         check_missing_agent(cluster)
 
         follow(cluster, blocks_below(PAGE, "Install the application") + blocks_below(PAGE, "Add it to the cluster"))
-        (first,) = cluster.hosts_of("shop")
+        (first,) = cluster.hosts_of("shop.service")
         assert len(cluster.hosts_of("nginx")) == 1
 
         with cluster.disturbing(*cluster.nodes):
             boots = cluster[first].boots
             cluster.to_be_fenced.append(first)
             follow(cluster, blocks_below(PAGE, "Fail over"), first)
-            (second,) = cluster.hosts_of("shop")
+            (second,) = cluster.hosts_of("shop.service")
             cluster[first].power_on()
             cluster[first].await_boot(after=boots)
-        assert cluster.hosts_of("shop") == [second] != [first]
+        assert cluster.hosts_of("shop.service") == [second] != [first]
 
         # A version that cannot start leaves the old one in service.
         with cluster.disturbing(*cluster.nodes):
             failed = cluster.run(first, f"ln -sfn missing /opt/shop/current && ! ha resource move shop {first}")
             cluster.run(first, "ha resource clear shop && ln -sfn 1 /opt/shop/current && ha resource cleanup shop")
         assert f"start of shop-server failed on {first}" in failed
-        (fallback,) = cluster.hosts_of("shop")
+        (fallback,) = cluster.hosts_of("shop.service")
         assert fallback != first
 
         with page.fetching(cluster, *SHOP) as client, cluster.disturbing(fallback):
