@@ -90,6 +90,7 @@ def test_installed_upgraded_and_removed_beside_pacemaker():
         rpm(cluster, "n1", f"--install {pacemaker(1)}")
         assert "ha cluster adopt --check" in rpm(cluster, "n1", f"--install {first}")
         assert n1("crm_mon") == "Pacemaker 1\n"
+        n2("userdel hacluster && groupdel haclient")  # Debian's cluster-glue has made them.
         rpm(cluster, "n2", f"--install {first}")
         cluster.run_on_all("! systemctl is-enabled heartbeat && ! systemctl is-active heartbeat")
         assert n2("id --user hacluster && id --group hacluster").split() == ["189", "189"]
