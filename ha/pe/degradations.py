@@ -14,13 +14,13 @@ from lxml import etree
 from lxml.etree import _Element as Element
 
 from ha.cib.language import databases
-from ha.cib.language.history import DEGRADED, DEGRADED_PROMOTED, LAST_FAILURE, Execution
+from ha.cib.language.history import DEGRADED, DEGRADED_PROMOTED, LAST_FAILURE, OK, Execution
 from ha.cib.language.values import integer
 from ha.pe.core.instances.promotion import promotion_score
 from ha.pe.core.status.failcounts import base_name
 from ha.pe.model.cluster import Cluster, Node, Resource
 from ha.pe.model.roles import Role
-from ha.pe.view import RC_WORDS, is_degraded, is_there, primitives
+from ha.pe.view import RC_WORDS, agent_words, is_degraded, is_there, primitives, reason_of
 
 UNAVAILABLE = "unavailable: "
 """Begins the exit reason of a resource that runs, but cannot do its work."""
@@ -63,7 +63,7 @@ def degradations(cluster: Cluster) -> Iterator[Degradation]:
             state = next(history.iterancestors("node_state"))
             entries[history.get("id", ""), cluster.node(state.get("uname"))] = entry
     for instance in primitives(cluster.resources) if entries else ():
-        names = (instance.history_id or instance.id, instance.id if instance.unique else base_name(instance.id))
+        names = _history_names(instance)
         for node in filter(is_there, instance.active):
             entry = next((entries[name, node] for name in names if (name, node) in entries), None)
             if entry is not None:
@@ -79,6 +79,40 @@ def promotion_obstacles(cluster: Cluster) -> Iterator[Degradation]:
                 yield each
 
 
+def replica_messages(clone: Resource) -> Iterator[tuple[Node, str]]:
+    """Yield what the agent of each running replica has reported with a successful start or monitor.
+
+    Most agents explain a missing promotion score only so. A monitor's result is recorded only when its exit code
+    changes, so the cause may have ended since.
+    """
+    states = clone.cluster.document.root.iterfind("status/node_state")
+    by_node = {clone.cluster.node(state.get("uname")): state for state in states}
+    for instance in (each for each in primitives([clone]) if each.orig_role is not Role.PROMOTED):
+        for node in (each for each in instance.active if is_there(each) and each in by_node):
+            histories = by_node[node].iterfind("lrm/lrm_resources/lrm_resource")
+            entries = (entry for each in histories if each.get("id") in _history_names(instance) for entry in each)
+            current = _current_results(list(filter(_is_result, entries)))
+            successes = sorted((each for each in current if each.get("rc-code") == str(OK)), key=_call_id, reverse=True)
+            if words := next(filter(None, map(agent_words, successes)), ""):
+                yield node, words
+
+
+def why_not_promoted(clone: Resource) -> dict[str, list[str]]:
+    """Return the agents' own reasons why no instance of a clone is promoted, each with the names of its nodes."""
+    cluster, members = clone.cluster, {each.xml_id for each in primitives([clone])}
+    found: list[tuple[str, Node]] = []
+    for failure in cluster.failed:
+        if base_name(failure.resource_id) in members and failure.element.get("operation") == "promote":
+            found.append((f"the promotion failed: {reason_of(failure)}", failure.node))
+    obstacles = (each for each in promotion_obstacles(cluster) if each.instance.xml_id in members)
+    found += ((f"the agent reports: {each.reason}", each.node) for each in obstacles)
+    found += ((f"the agent has logged: {words}", node) for node, words in replica_messages(clone))
+    nodes: dict[str, set[Node]] = {}
+    for reason, node in found:
+        nodes.setdefault(reason, set()).add(node)
+    return {reason: [each.name for each in cluster.nodes if each in named] for reason, named in nodes.items()}
+
+
 def replicas_needing_primary(cluster: Cluster) -> Iterator[tuple[Resource, Node]]:
     """Yield the replicas of our own database agents that can take over in a switchover, but not in a failover."""
     for instance in primitives(cluster.resources):
@@ -88,11 +122,19 @@ def replicas_needing_primary(cluster: Cluster) -> Iterator[tuple[Resource, Node]
                     yield instance, node
 
 
+def _history_names(instance: Resource) -> tuple[str, str]:
+    return instance.history_id or instance.id, instance.id if instance.unique else base_name(instance.id)
+
+
+def _current_results(entries: list[Element]) -> list[Element]:
+    """Return the result of the latest operation that does not recur, and those of the monitors since."""
+    latest = max((_call_id(each) for each in entries if each.get("interval") == "0"), default=0)
+    return [each for each in entries if _call_id(each) >= latest]
+
+
 def _current_entry(history: Element) -> Element | None:
     """Return the worst degraded result of the monitors that run, or until one has a result, of the latest operation."""
-    entries = list(filter(_is_result, history.iterchildren("lrm_rsc_op")))
-    latest = max((_call_id(each) for each in entries if each.get("interval") == "0"), default=0)
-    current = [each for each in entries if _call_id(each) >= latest]
+    current = _current_results(list(filter(_is_result, history.iterchildren("lrm_rsc_op"))))
     monitors = [each for each in current if each.get("interval") != "0"]
     degraded = filter(is_degraded, monitors or current)
     return max(degraded, key=lambda each: each.get("exit-reason", "").startswith(UNAVAILABLE), default=None)

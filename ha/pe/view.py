@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 from lxml.etree import _Element as Element
 
-from ha.cib.language.history import CONNECTION_HOST, NOT_INSTALLED, WITHOUT_DEGRADATION
+from ha.cib.language.history import CONNECTION_HOST, NOT_INSTALLED, WITHOUT_DEGRADATION, message_of
 from ha.cib.language.values import integer, is_true
 from ha.pe.core.configuration.resources import is_disabled
 from ha.pe.core.reading import read
@@ -25,10 +25,15 @@ RC_WORDS = {
 
 
 def reason_of(failure: FailedOperation) -> str:
-    """Return why an operation failed: the agent's exit reason if it gave one, or else the exit code in words."""
+    """Return why an operation failed, in the agent's words if there are any, or else the exit code in words."""
     rc = integer(failure.element.get("rc-code")) or 0
     words = "the agent, or what it needs, is not installed there" if rc == NOT_INSTALLED else RC_WORDS.get(rc)
-    return failure.element.get("exit-reason") or words or f"exit code {rc}"
+    return agent_words(failure.element) or words or f"exit code {rc}"
+
+
+def agent_words(entry: Element) -> str:
+    """Return the exit reason of a history entry, and the line that the agent has logged with it."""
+    return "; ".join(filter(None, (entry.get("exit-reason"), message_of(entry))))
 
 
 def is_degraded(entry: Element) -> bool:

@@ -32,6 +32,8 @@ UNKNOWN_RESULT = 193
 MAX_EXIT_CODE = 255
 WITHOUT_DEGRADATION = {DEGRADED: OK, DEGRADED_PROMOTED: RUNNING_PROMOTED}
 """The exit code that each degraded one counts as."""
+AGENT_MESSAGE = "agent-message"
+"""An extension: the attribute with a line that the agent has logged. `exit-reason` stays as in Pacemaker."""
 
 
 class Execution(IntEnum):
@@ -194,3 +196,17 @@ def transition_magic(execution: int, exit_code: int, transition_key: str) -> str
 def key_of_magic(magic: str | None) -> TransitionKey | None:
     """Return the transition key within a transition magic, or None if it has no valid one."""
     return parse_transition_key((magic or "").partition(";")[2])
+
+
+def stamped_message(entry: Mapping[str, str], message: str) -> str:
+    """Return the value of AGENT_MESSAGE for an entry.
+
+    Entries are merged into the status, so the attribute outlasts its result. The stamp names that result.
+    """
+    return f"{entry['call-id']}:{entry['last-rc-change']};{message}"
+
+
+def message_of(entry: Element) -> str:
+    """Return the line that the agent has logged with this result, or ""."""
+    stamp, _, message = (entry.get(AGENT_MESSAGE) or "").partition(";")
+    return message if stamp == f"{entry.get('call-id')}:{entry.get('last-rc-change')}" else ""

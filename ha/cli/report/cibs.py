@@ -15,6 +15,7 @@ from functools import cache
 from lxml import etree
 from lxml.etree import _Element as Element
 
+from ha.cib.language.history import AGENT_MESSAGE
 from ha.cib.language.parse import parse_own
 from ha.cib.language.refusal import Refusal
 from ha.cib.language.saved_xml import to_utf8
@@ -32,6 +33,8 @@ from ha.lib.masking import (
     occurring,
     secrets_in,
 )
+
+_OF_AGENTS = ("exit-reason", AGENT_MESSAGE)
 
 
 def parsed(cib: bytes) -> Element | None:
@@ -53,7 +56,7 @@ class Cibs:
 
     def learn(self, cib: Element, declared: Collection[str] = ()) -> None:
         """Add the secrets of a CIB to `secrets`. `declared` is a result of `declared_secrets`."""
-        named = ((name_of(element, key), text) for element, key, text in _texts(cib) if key != "exit-reason")
+        named = ((name_of(element, key), text) for element, key, text in _texts(cib) if key not in _OF_AGENTS)
         found = secrets_in(named, declared) | {pair.get("value", "") for pair in self._further_pairs(cib)}
         self.secrets |= found - object_names(cib) - {"", MASK, STORED}
 
@@ -95,7 +98,7 @@ def _texts(cib: Element) -> Iterator[tuple[Element, str, str]]:
     for element in cib.iter("*"):
         if element.tag == "nvpair" and _is_counter(element):
             continue
-        for attribute in ("exit-reason",) if element.tag == "lrm_rsc_op" else FREE_TEXTS:
+        for attribute in _OF_AGENTS if element.tag == "lrm_rsc_op" else FREE_TEXTS:
             if text := element.get(attribute):
                 yield element, attribute, text
 

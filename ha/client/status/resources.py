@@ -18,11 +18,14 @@ from ha.pe.core.check_retries import check_ban
 from ha.pe.core.configuration.resources import target_role
 from ha.pe.core.kinds.clone import Clone
 from ha.pe.core.status.failcounts import fail_count, failed_tasks, has_fail_counts, history_name
-from ha.pe.degradations import degradations
+from ha.pe.degradations import degradations, why_not_promoted
 from ha.pe.model.cluster import Cluster, Node, Resource
 from ha.pe.model.roles import Role
 from ha.pe.possible_nodes import relevant_failures
 from ha.pe.view import agent_name, is_degraded, is_there, primitives, reason_of
+
+MAX_REASONS = 3
+"""How many of its agents' reasons the problem of a clone quotes. `ha explain` has all."""
 
 
 def resource_statuses(cluster: Cluster) -> tuple[ResourceStatus, ...]:
@@ -274,7 +277,9 @@ def _not_promoted(clone: Resource) -> Iterator[Problem]:
     if running and all(each.orig_role < Role.PROMOTED for each in running):
         name = clone.outermost.id
         remedy = f"to see the promotion scores: ha explain {name}"
-        yield error("not-promoted", [name], f"no instance of {name} is promoted", remedy)
+        reasons = [f"on {', '.join(nodes)}: {reason}" for reason, nodes in why_not_promoted(clone).items()]
+        text = "; ".join([f"no instance of {name} is promoted", *reasons[:MAX_REASONS]])
+        yield error("not-promoted", [name], text, remedy)
 
 
 def _without_notify(clone: Resource) -> Iterator[Problem]:

@@ -18,6 +18,7 @@ from ha.cib.language.digests import (
     restart_parameters,
 )
 from ha.cib.language.history import (
+    AGENT_MESSAGE,
     ANNOUNCED,
     ARRIVAL,
     FAILED_CHECKS,
@@ -35,10 +36,12 @@ from ha.cib.language.history import (
     is_cancelled,
     operation_key,
     parse_transition_key,
+    stamped_message,
     transition_magic,
 )
 from ha.crm.model import FEATURE_SET
 from ha.crm.msg import AgentTraits
+from ha.lrm.model.classes import agent_message
 from ha.lrm.msg import ARRIVES_FROM, FINDS_INACTIVE, OperationResult, RunOperation
 
 STATUS_CODES: Mapping[str, int] = {
@@ -213,6 +216,8 @@ def entries(result: OperationResult, node: str, metadata: AgentTraits | None = N
     if result.rc in WITHOUT_DEGRADATION and not is_failure(result):
         ids.insert(0, name + LAST_FAILURE)
     common = _attributes(result, node, metadata)
+    if message := _message(result):
+        common[AGENT_MESSAGE] = stamped_message(common, _NOT_XML.sub("?", message))
     found = [{"id": each, **common} for each in ids]
     if result.failed_checks:
         found[0][FAILED_CHECKS] = f"{result.failed_checks};{common['transition-magic']}"
@@ -281,6 +286,15 @@ def recorded_task(result: OperationResult) -> str:
     if result.promoted:
         return "promote"
     return "start" if result.status == "done" else "monitor"
+
+
+def _message(result: OperationResult) -> str:
+    """Return the agent's line that explains a failure, or that may explain why a replica has no promotion score."""
+    if result.status != "done" or result.rc not in (OK, NOT_RUNNING, RUNNING_PROMOTED, *WITHOUT_DEGRADATION):
+        return agent_message(result.output, result.exit_reason)
+    if result.rc == OK and result.operation in ("start", "monitor") and "promoted_max" in result.meta:
+        return agent_message(result.output, result.exit_reason, with_warnings=True)
+    return ""
 
 
 def _attributes(result: OperationResult, node: str, metadata: AgentTraits | None) -> dict[str, str]:

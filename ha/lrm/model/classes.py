@@ -12,6 +12,7 @@ from collections.abc import Mapping
 
 from msgspec import Struct
 
+from ha.lib.masking import mask
 from ha.lrm.model import codes
 from ha.lrm.msg import Resource
 
@@ -19,6 +20,9 @@ EXIT_REASON_PREFIX = "ocf-exit-reason:"
 LOGGED_ERROR = " ERROR: "
 """The marker that `ocf_log err` of resource-agents writes after the date and the agent's name."""
 ERROR_WORDS = re.compile(r"\b(alert|emerg|crit|critical|error|fatal|failed|invalid|denied|unknown|cannot)\b", re.I)
+_LOG_LINE = re.compile(r"(?:^|\s)(CRIT|ERROR|WARNING|INFO|DEBUG): (.*)")
+"""A line of `ocf_log`, with its level and its text."""
+_MISSING_WORDS = re.compile(r"\b(does not exist|no such|not found)\b", re.I)
 MAX_EXIT_REASON_LENGTH = 512
 MAX_OUTPUT_LENGTH = 4_096
 MAX_HEARTBEAT_ARGUMENTS = 64
@@ -165,6 +169,29 @@ def guess_error(stderr: str) -> str:
     lines = [line for line in stderr.splitlines() if line.strip()]
     chosen = next(filter(ERROR_WORDS.search, lines), lines[-1] if lines else "")
     return clean(chosen, MAX_EXIT_REASON_LENGTH)
+
+
+def agent_message(output: str, reason: str, *, with_warnings: bool = False) -> str:
+    """Return the last error in an agent's output that adds to its exit reason, or "".
+
+    An agent often logs the cause, or lets a program print it, and then gives a general exit reason. The line goes into
+    the CIB, which more users can read than the log. So other output, such as a shell's trace, is never chosen.
+    """
+    if len(output) >= MAX_OUTPUT_LENGTH:
+        return ""  # the end is cut off, and an earlier error need not be the cause
+    levels = ("CRIT", "ERROR", "WARNING") if with_warnings else ("CRIT", "ERROR")
+    for line in reversed(output.splitlines()):
+        if line.startswith((EXIT_REASON_PREFIX, "+")):
+            continue
+        if logged := _LOG_LINE.search(line):
+            text = logged[2] if logged[1] in levels else ""
+        elif line[:1].isspace():
+            continue  # it continues another line
+        else:
+            text = line if ERROR_WORDS.search(line) or _MISSING_WORDS.search(line) else ""
+        if (text := clean(text, MAX_EXIT_REASON_LENGTH)) and text not in reason:
+            return mask(text)
+    return ""
 
 
 def _last_after(mark: str, text: str) -> str:

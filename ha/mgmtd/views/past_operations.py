@@ -13,7 +13,7 @@ from ha.cib.language.history import Execution
 from ha.cib.language.values import integer
 from ha.client.source.operation_history import is_probe, resource_entries
 from ha.pe.model.cluster import Resource
-from ha.pe.view import MAX_SECONDS, RC_WORDS, primitives
+from ha.pe.view import MAX_SECONDS, RC_WORDS, agent_words, primitives
 
 Outcome = Literal["ok", "failed", "pending"]
 
@@ -34,7 +34,7 @@ class PastOperation(Struct, frozen=True):
     result: str
     """The agent's exit code in words, or why there is none, such as "timeout"."""
     reason: str
-    """The agent's exit reason. One that an earlier release has recorded may contain a secret."""
+    """The agent's exit reason and logged error. One that an earlier release has recorded may contain a secret."""
 
 
 def past_operations(resource: Resource) -> list[PastOperation]:
@@ -61,7 +61,7 @@ def _operation(resource: str, node: str, done: Element) -> PastOperation:
         duration_ms=None if execution == Execution.PENDING else integer(done.get("exec-time")),
         outcome=_outcome(done, history.WITHOUT_DEGRADATION.get(rc, rc), execution),
         result=_EXECUTIONS.get(execution, f"status {execution}") if execution else RC_WORDS.get(rc, f"exit code {rc}"),
-        reason=done.get("exit-reason") or "",
+        reason=agent_words(done),
     )
 
 

@@ -17,7 +17,7 @@ from ha.cib.language.drbd_bans import drbd_bans_in, holders_of_current_data
 from ha.cib.language.history import NOT_INSTALLED, Execution
 from ha.cib.language.scores import INFINITY
 from ha.pe.core.placement.node_scores import NODE_STATE
-from ha.pe.degradations import promotion_obstacles
+from ha.pe.degradations import promotion_obstacles, replica_messages
 from ha.pe.explain.account import cause_in_words, constraint_named
 from ha.pe.explain.recorded_run import GROUP_MEMBERS, Judgement, lineage, reaches
 from ha.pe.model.action import ASYMMETRIC, MIN_RUNNABLE, RUNNABLE, UNRUNNABLE_FIRST_BLOCKS, newest_action
@@ -230,12 +230,21 @@ def _not_promoted(judged: Judgement, part: Resource) -> Iterator[Cause]:
         yield Cause(text, remedy, "replica-outdated", (name,))
         return
     text = f"no instance of {name} is promoted: none has a promotion score that allows it"
-    remedy = "the agent sets these scores: see `crm_mon -1A`, and its messages in: ha log show"
+    remedy = (
+        "the agent sets these scores: see `crm_mon -1A`. For its messages, run on a replica's node: "
+        f"crm_resource --resource {part.xml_id} --force-check"
+    )
     yield Cause(text, remedy, "not-promoted", (name,))
     for each in (each for each in promotion_obstacles(judged.cluster) if each.instance.top is clone):
         agent = each.instance.xml_id
         text, remedy = f"the agent of {agent} reports: {each.reason}", "fix the cause; the next monitor sets the score"
         yield Cause(text, remedy, "resource-degraded", (agent,), (each.node.name,))
+    for node in judged.cluster.nodes:
+        failures = (each for each in _failures(judged, part, node) if each.subjects == (part.xml_id, "promote"))
+        yield from (replace(cause, nodes=(node.name,)) for cause in failures)
+    for node, words in replica_messages(clone):
+        text, remedy = f"the agent has logged: {words}", "if that still holds, fix it; the next monitor sets the score"
+        yield Cause(text, remedy, "not-promoted", (name,), (node.name,))
 
 
 # One node ------------------------------------------------------------------------------------------------------------
