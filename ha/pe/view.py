@@ -105,6 +105,11 @@ def is_in_standby(node: Node) -> bool:
     return is_true(node.attributes.get("standby")) if node.pending and node.is_unreachable else node.standby
 
 
+def start_remedy(names: str) -> str:
+    """Return how to bring back offline nodes. The cluster cannot tell whether their machines have power."""
+    return f"power on {names} if necessary; if the cluster does not start at boot, run there: ha cluster start"
+
+
 def instances(resource: Resource) -> Iterator[Resource]:
     """Yield the primitives that the resource consists of. If it is part of a clone, yield those of all instances."""
     asked = {each.xml.get("id") for each in primitives([resource])}

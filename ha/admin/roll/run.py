@@ -22,6 +22,7 @@ from ha.client.exit_codes import Exit
 from ha.client.rehearsal.absence import Absence
 from ha.client.source.roll_record import Record
 from ha.config.name_lists import listed
+from ha.pe.view import start_remedy
 
 
 class Successor(Struct, frozen=True):
@@ -61,7 +62,7 @@ class Roll:
             record = replace(record, current=None)
         begun, left = record.current and record.current.node, [name for name in nodes if name not in record.done]
         if absent := [name for name in nodes if name not in online and name != begun]:
-            raise _refusal(f"not online: {listed(absent)}. A roll needs all nodes; ", "run there: ha cluster start")
+            raise _refusal(f"not online: {listed(absent)}. A roll needs all nodes; ", start_remedy(listed(absent)))
         warnings = []
         if earlier is not None and earlier.job != job.digest and earlier.done:
             warnings.append(f"the unfinished roll had other arguments, so this one repeats {listed(earlier.done)}")

@@ -19,6 +19,7 @@ from ha.client.forecast.suspensions import Suspension
 from ha.client.problems import Problem, warning
 from ha.config.name_lists import listed
 from ha.pe.model.cluster import Node
+from ha.pe.view import start_remedy
 
 MAX_SERVICES = 3
 """If a loss hits more services independently, they share one warning."""
@@ -123,7 +124,7 @@ def _needing(diagnosis: Diagnosis, offline: Sequence[Node]) -> Iterator[_Threat]
             found.setdefault(node, []).append(name)
     for node, names in found.items():
         name = node.name
-        remedy = f"to see why: ha explain {name}" if node.is_remote_kind else f"on {name}: ha cluster start"
+        remedy = f"to see why: ha explain {name}" if node.is_remote_kind else start_remedy(name)
         cause = "; ".join([f"{name} is offline", *_reports(diagnosis.case.outcomes, names)])
         yield _Threat(NEEDS_NODE, name, diagnosis.node, names, cause, remedy)
 

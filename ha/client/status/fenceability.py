@@ -13,12 +13,11 @@ from ha.client.fence_state.sbd_slots import unchecked_slots, wrong_slots
 from ha.client.problems import Problem, error, not_checked, warning
 from ha.client.status.members import online_members
 from ha.client.status.model import Finding
-from ha.client.status.nodes import START
 from ha.client.status.observations import Observations
 from ha.config.cluster_findings import fences
 from ha.config.name_lists import listed
 from ha.pe.model.cluster import Cluster
-from ha.pe.view import is_there
+from ha.pe.view import is_there, start_remedy
 from ha.stonith.model.configuration import ConfigurationError
 
 
@@ -67,7 +66,7 @@ def fencing_findings(cluster: Cluster, observed: Observations) -> Iterator[Findi
     if dependent:
         absent = listed(name for name in every if name not in online)
         text = f"{listed(dependent)} cannot be fenced without {absent}: {'; '.join(dict.fromkeys(dependent.values()))}"
-        yield warning("fencer-offline", (), text, f"on {absent}: {START}; or {CHECK_DEVICES}", among=dependent)
+        yield warning("fencer-offline", (), text, f"{start_remedy(absent)}; or {CHECK_DEVICES}", among=dependent)
     if untested and observed.fencing is not None:
         text = f"no test has shown yet that a fence device has {listed(untested)}; to test now: ha fencing drill"
         yield not_checked("fence-target-untested", (), text, among=untested)

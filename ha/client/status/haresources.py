@@ -11,6 +11,7 @@ from ha.client.problems import Problem, Severity, error, problem, warning
 from ha.client.status.model import NodeState, NodeStatus, ResourceState, ResourceStatus, Status
 from ha.client.status.verdict import concluded
 from ha.haresources.msg import GroupLine, Holding
+from ha.pe.view import start_remedy
 
 _GROUP_STATES: dict[str, ResourceState] = {
     "running": "started", "starting": "starting", "stopping": "stopping", "stuck": "blocked", "failed": "failed",
@@ -55,7 +56,7 @@ def _resource(holding: Holding, group: GroupLine) -> ResourceStatus:
 
 def _peer_problems(holding: Holding, is_unfenced: bool) -> Iterator[Problem]:
     peer = holding.peer
-    start = f"on {peer}: ha cluster start"
+    start = start_remedy(peer)
     if is_unfenced:
         remedy = f"make sure that it is powered off, then: hb_takeover --dead {peer}"
         if holding.can_fence:

@@ -11,6 +11,7 @@ from ha.client.status.model import NodeStatus
 from ha.client.status.nodes import START
 from ha.config.name_lists import listed
 from ha.heartbeat.msg import NodeLine
+from ha.pe.view import start_remedy
 
 
 def never_joined(
@@ -33,7 +34,7 @@ def never_joined(
             text, remedy = f"{name} is running, but has not joined the cluster", f"to see why, run on {name}: ha status"
         else:
             text = f"{name} is configured and has never joined, so its vote is missing"
-            remedy = f"on {name}: {START}; if it is not to join: ha node delete {name}"
+            remedy = f"{start_remedy(name)}; if it is not to join: ha node delete {name}"
         yield warning("node-never-joined", [name], text, remedy)
 
 
@@ -44,8 +45,9 @@ def isolation_problems(node: str, lines: Sequence[NodeLine], addresses: Iterable
         names, where = listed(line.node for line in peers), listed(addresses)
         text = f"this node has not joined a cluster yet, and receives nothing from {names}"
         remedy = (
-            f"check that the addresses are right, that the firewalls let these UDP packets pass in both directions, "
-            f"and that the keys are the same; if the cluster does not run on {names}, run there: {START}"
+            f"check that the machines have power, that the addresses are right, that the firewalls let these UDP "
+            f"packets pass in both directions, and that the keys are the same; "
+            f"if the cluster does not run on {names}, run there: {START}"
         )
         yield error("no-peer-reachable", [node], f"{text}; it sends to {where}" if where else text, remedy)
 

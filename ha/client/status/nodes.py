@@ -12,7 +12,7 @@ from ha.client.status import remote_nodes
 from ha.client.status.model import NodeState, NodeStatus
 from ha.crm.model.status import GRACE
 from ha.pe.model.cluster import Cluster, Node
-from ha.pe.view import is_in_maintenance, is_in_standby, is_joining, is_reconnecting, is_there
+from ha.pe.view import is_in_maintenance, is_in_standby, is_joining, is_reconnecting, is_there, start_remedy
 from ha.stonith.msg import FenceEvent
 
 START = "ha cluster start"
@@ -140,6 +140,6 @@ def _offline(node: Node, fence: FenceEvent | None, left: set[str]) -> Problem:
     if node.is_remote_kind:
         return remote_nodes.offline_problem(node, fenced)
     if _was_shut_down(node, left):
-        return warning("node-stopped", [name], f"{name} is offline: it was shut down cleanly", f"on {name}: {START}")
-    remedy = f"find the cause with `ha timeline`, then on {name}: {START}"
+        return warning("node-stopped", [name], f"{name} is offline: it was shut down cleanly", start_remedy(name))
+    remedy = f"find the cause with `ha timeline`, then {start_remedy(name)}"
     return error("node-offline", [name], f"{name} is offline{fenced}", remedy)

@@ -25,7 +25,7 @@ from ha.pe.model.cluster import Action, Node, Resource
 from ha.pe.model.node import available
 from ha.pe.model.reasons import counting
 from ha.pe.model.roles import Role
-from ha.pe.view import agent_name, is_in_maintenance, is_there, primitives, reason_of
+from ha.pe.view import agent_name, is_in_maintenance, is_there, primitives, reason_of, start_remedy
 
 MAX_NAMED_DEPENDENCIES = 5
 _BLOCKING = UNRUNNABLE_FIRST_BLOCKS | MIN_RUNNABLE | ASYMMETRIC
@@ -279,7 +279,7 @@ def _node_state(node: Node) -> Iterator[Cause]:
     elif node.is_remote_kind and (not node.online or node.shutdown):
         yield Cause("the node is offline or its connection is stopping", "see: ha status", "node-offline")
     elif not node.online or node.shutdown:
-        yield Cause("the node is offline or shutting down", "run there: ha cluster start", "node-offline")
+        yield Cause("the node is offline or shutting down", start_remedy("the node"), "node-offline")
     elif node.fail_standby:
         text = "the node is in standby after a failure"
         yield Cause(text, f"fix the cause, then: ha resource cleanup --node {name}", "node-failed-standby")

@@ -213,7 +213,9 @@ class Candidates:
                 edited.set_node(name, up=True)
                 root[:] = list(edited.root)
 
-            yield Change(f"start the cluster on {name}", f"ha cluster start  # on {name}", bring_up)
+            yield Change(
+                f"power on {name} if necessary, and start the cluster there", f"ha cluster start  # on {name}", bring_up
+            )
 
     def _switches(self) -> Iterator[Change]:
         for id, meta in self._meta_attributes(self.ids | self._needed()):
