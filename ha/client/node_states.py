@@ -5,9 +5,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from msgspec.structs import replace
+
 from ha.cib.language.values import is_true
 from ha.client.proposals import Goal, Proposal, Proposer, TransientValue, proposes
 from ha.client.source.pairs import Pairs
+from ha.pe.view import FAILED_ADMISSION
 from ha.root import Root
 
 
@@ -40,7 +43,12 @@ def online(root: Root, names: Sequence[str]) -> Proposal:
     transient = [
         each for node in nodes for name in ("standby", "maintenance") for each in unset_attribute(proposer, node, name)
     ]
-    return proposer.propose(transient=transient)
+    warnings = tuple(
+        f"{each.node} has not passed the tests for a new machine, so resources may fail there, and so may its fencing"
+        for each in transient
+        if each.name == FAILED_ADMISSION
+    )
+    return replace(proposer.propose(transient=transient), warnings=warnings)
 
 
 def _switch_on(proposer: Proposer, nodes: Sequence[str], name: str) -> list[TransientValue]:
@@ -57,11 +65,12 @@ def _switch_on(proposer: Proposer, nodes: Sequence[str], name: str) -> list[Tran
 
 
 def unset_attribute(proposer: Proposer, node: str, name: str) -> list[TransientValue]:
-    """Delete a permanent attribute. Return the deletion of the transient one, if there is one."""
+    """Delete a permanent attribute. Return the deletions of the transient one, and of the mark of a standby."""
     pairs = Pairs(proposer.editor.cib, "nodes", node)
     for pair in pairs.find(name):
         pairs.delete(pair)
-    return _transient_deletion(proposer, node, name)
+    names = (name, FAILED_ADMISSION) if name == "standby" else (name,)
+    return [deletion for each in names for deletion in _transient_deletion(proposer, node, each)]
 
 
 def _transient_deletion(proposer: Proposer, node: str, name: str) -> list[TransientValue]:

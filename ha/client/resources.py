@@ -323,7 +323,10 @@ def _why_no_move(editor: Editor, resource: Resource, name: str, target: str) -> 
         return f"cannot move {name} to {target}: the node is offline", ""
     if node.standby or node.maintenance:
         state = "standby" if node.standby else "maintenance"
-        return f"cannot move {name} to {target}: the node is in {state}. ", f"To end that, run: ha node online {target}"
+        text = f"cannot move {name} to {target}: the node is in {state}. "
+        if view.has_failed_admission(node):
+            return text, f"To end that, {view.standby_remedy(node)}"
+        return text, f"To end that, run: ha node online {target}"
     links = (link_on(part, node) for part in view.primitives([resource.outermost]))
     unfit = (link_in_words(wanted, link) for wanted, link in links if link and link.state is not State.UP)
     why = next((f": {words} there" for words in unfit), "")

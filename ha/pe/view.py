@@ -22,6 +22,8 @@ RC_WORDS = {
     190: "degraded", 191: "degraded promoted", 193: "(pending)",
 }  # fmt: skip
 """The description of each agent exit code, worded as Pacemaker's clients expect it."""
+FAILED_ADMISSION = "#failed-admission"
+"""The transient attribute of a new machine that has not passed its tests. It is removed with the standby."""
 
 
 def reason_of(failure: FailedOperation) -> str:
@@ -108,6 +110,21 @@ def is_in_standby(node: Node) -> bool:
 def start_remedy(names: str) -> str:
     """Return how to bring back offline nodes. The cluster cannot tell whether their machines have power."""
     return f"power on {names} if necessary; if the cluster does not start at boot, run there: ha cluster start"
+
+
+def has_failed_admission(node: Node) -> bool:
+    """Return True if a new machine is in standby because it has not passed the tests of add-node or replace-node."""
+    return FAILED_ADMISSION in node.attributes and is_in_standby(node)
+
+
+def standby_remedy(node: Node) -> str:
+    """Return how to end a node's standby."""
+    if has_failed_admission(node):
+        return (
+            f"fix what `ha cluster add-node` or `ha cluster replace-node` has reported for {node.name}, and repeat "
+            "that command: it tests the node again, and ends the standby"
+        )
+    return f"ha node online {node.name}"
 
 
 def instances(resource: Resource) -> Iterator[Resource]:

@@ -18,6 +18,7 @@ from ha.ccm.msg import ERA
 from ha.cib.language.node_names import node_key
 from ha.client import changes, nodes
 from ha.client.drill import running
+from ha.client.editing.transient import set_transient
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.fence_state.prediction import Fencer
@@ -30,6 +31,7 @@ from ha.client.source.member_reports import member_reports
 from ha.client.source.workers import ASK_TIMEOUT_MS
 from ha.client.status.reading import read_status
 from ha.pe.model.cluster import Cluster
+from ha.pe.view import FAILED_ADMISSION
 from ha.root import Root
 
 SETTLE_S = 30
@@ -91,6 +93,11 @@ class LiveCluster:
     def evacuate(self, node: str) -> Result:
         """Put the node into standby, and wait until its resources have moved."""
         return self._commit(nodes.standby(self._root, [node]))
+
+    def mark_unready(self, node: str) -> None:
+        """Let the status show why the node stays in standby, so that it does not advise ending that by hand."""
+        if node in self.facts().online:
+            set_transient(self._root, node, FAILED_ADMISSION, "true")
 
     def end_standby(self, node: str) -> Result:
         if not self.is_in_standby(node):

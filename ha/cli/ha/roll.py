@@ -99,7 +99,7 @@ def _abandon(whole: Roll, dry_run: bool) -> None:
         terminal.line("An unfinished roll would be forgotten, and all nodes would stay as they are.")
         return
     for node in whole.abandon():
-        terminal.warn(f"{node} stays in standby; to end that, run: ha node online {node}")
+        terminal.warn(f"{node} stays in standby; when it is fit to run resources, run: ha node online {node}")
     terminal.line("No roll is unfinished now. The next one takes all nodes.")
 
 

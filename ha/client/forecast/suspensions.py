@@ -11,6 +11,7 @@ from lxml.etree import _Element as Element
 from ha.cib.language.options import ClusterOptions
 from ha.cib.language.values import is_true
 from ha.pe.model.cluster import Cluster
+from ha.pe.view import standby_remedy
 
 NODE_ATTRIBUTES = ("standby", "maintenance")
 
@@ -39,7 +40,7 @@ def suspensions_of(cluster: Cluster) -> Iterator[Suspension]:
     for node in cluster.nodes:
         name = node.name
         if is_true(node.attributes.get("standby")):
-            yield Suspension("standby", f"{name} is in standby", f"ha node online {name}", name)
+            yield Suspension("standby", f"{name} is in standby", standby_remedy(node), name)
         if is_true(node.attributes.get("maintenance")):
             yield Suspension("maintenance", f"{name} is in maintenance", f"ha node maintenance {name} --off", name)
     for ban in bans_in(cluster.document.root):

@@ -30,7 +30,9 @@ class NodeStatus(Struct, frozen=True):
     name: str
     state: NodeState
     flags: tuple[str, ...] = ()
-    """The conditions that apply in addition to the state: standby, maintenance, shutdown, pending-recovery."""
+    """The conditions that apply in addition to the state: standby, maintenance, shutdown, pending-recovery, and
+    failed-tests for a new machine that add-node or replace-node has left in standby.
+    """
     lost: bool = False
     """The node is missing and was not shut down cleanly."""
     resources: tuple[str, ...] = ()

@@ -12,7 +12,16 @@ from ha.client.status import remote_nodes
 from ha.client.status.model import NodeState, NodeStatus
 from ha.crm.model.status import GRACE
 from ha.pe.model.cluster import Cluster, Node
-from ha.pe.view import is_in_maintenance, is_in_standby, is_joining, is_reconnecting, is_there, start_remedy
+from ha.pe.view import (
+    has_failed_admission,
+    is_in_maintenance,
+    is_in_standby,
+    is_joining,
+    is_reconnecting,
+    is_there,
+    standby_remedy,
+    start_remedy,
+)
 from ha.stonith.msg import FenceEvent
 
 START = "ha cluster start"
@@ -28,6 +37,7 @@ def _status(node: Node, left: set[str]) -> NodeStatus:
     state = _state(node)
     flags = {
         "standby": is_in_standby(node),
+        "failed-tests": has_failed_admission(node),
         "maintenance": is_in_maintenance(node),
         "shutdown": node.shutdown and is_there(node),
         "pending-recovery": node.is_unreachable,
@@ -126,7 +136,10 @@ def _problems(cluster: Cluster, node: Node, fence: FenceEvent | None, left: set[
         text = f"{name} is in standby because an operation failed there"
         yield warning("node-failed-standby", [name], text, f"fix the cause, then: ha resource cleanup --node {name}")
     elif is_in_standby(node):
-        yield warning("node-standby", [name], f"{name} is in standby and runs no resources", f"ha node online {name}")
+        cause = ", because it has not passed the tests for a new machine" if has_failed_admission(node) else ""
+        yield warning(
+            "node-standby", [name], f"{name} is in standby and runs no resources{cause}", standby_remedy(node)
+        )
     elif node.maintenance and is_there(node) and (node.remote is None or node.remote.managed):
         text = f"{name} is in maintenance: the cluster does not manage the resources there"
         yield warning("node-maintenance", [name], text, f"when the work is done: ha node maintenance {name} --off")

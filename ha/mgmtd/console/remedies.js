@@ -47,10 +47,11 @@ function log({ nodes, resources }) {
   return logOf("Show the log", node ? { node: node.name } : { level: "warning" });
 }
 
-/** A roll ends its own standby. */
+/** A roll ends its own standby, and so does the command that tests a new machine. */
 function endStandby({ nodes, status }) {
   if (allProblems(status).some(({ code }) => code === "roll-unfinished")) return null;
-  return nodes.filter((node) => has(node, "standby")).map(({ name }) => verb("nodes", "online", name, `End the standby of ${name}`));
+  return nodes.filter((node) => has(node, "standby") && !has(node, "failed-tests"))
+    .map(({ name }) => verb("nodes", "online", name, `End the standby of ${name}`));
 }
 
 function endMaintenance({ nodes }) {

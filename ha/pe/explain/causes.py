@@ -25,7 +25,7 @@ from ha.pe.model.cluster import Action, Node, Resource
 from ha.pe.model.node import available
 from ha.pe.model.reasons import counting
 from ha.pe.model.roles import Role
-from ha.pe.view import agent_name, is_in_maintenance, is_there, primitives, reason_of, start_remedy
+from ha.pe.view import agent_name, is_in_maintenance, is_there, primitives, reason_of, standby_remedy, start_remedy
 
 MAX_NAMED_DEPENDENCIES = 5
 _BLOCKING = UNRUNNABLE_FIRST_BLOCKS | MIN_RUNNABLE | ASYMMETRIC
@@ -284,7 +284,7 @@ def _node_state(node: Node) -> Iterator[Cause]:
         text = "the node is in standby after a failure"
         yield Cause(text, f"fix the cause, then: ha resource cleanup --node {name}", "node-failed-standby")
     elif node.standby:
-        yield Cause("the node is in standby", f"ha node online {name}", "node-standby")
+        yield Cause("the node is in standby", standby_remedy(node), "node-standby")
     elif is_in_maintenance(node):
         yield Cause("the node is in maintenance", f"ha node maintenance {name} --off", "node-maintenance")
 

@@ -26,7 +26,7 @@ from ha.pe.core.status.failcounts import base_name
 from ha.pe.explain.recorded_run import Judgement, lineage, subject
 from ha.pe.model.cluster import Node, Resource
 from ha.pe.simulate.edited_cib import EditedCib
-from ha.pe.view import primitives
+from ha.pe.view import has_failed_admission, primitives, standby_remedy
 
 BLOCKING_OPTIONS = (ClusterOptions.stop_all_resources, ClusterOptions.maintenance_mode)
 """The options that keep every resource from starting while they are true."""
@@ -201,8 +201,10 @@ class Candidates:
         name = self.node.name
         for element in self._node_attributes():
             if element.get("name") == "standby" and is_true(element.get("value")):
-                command = f"ha node online {quote(name)}"
-                yield _removal(f"take {name} out of standby", command, path_of(element))
+                if has_failed_admission(self.node):
+                    yield _removal(standby_remedy(self.node), "", path_of(element))
+                else:
+                    yield _removal(f"take {name} out of standby", f"ha node online {quote(name)}", path_of(element))
             if element.get("name") == "maintenance" and is_true(element.get("value")):
                 command = f"ha node maintenance {quote(name)} --off"
                 yield _removal(f"end the maintenance of {name}", command, path_of(element))
