@@ -36,7 +36,7 @@ from ha.cib.model.version import COUNTERS, counters, version_of
 from ha.client.editing import fence_guard
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.plan import deletion, handover, patches
+from ha.client.plan import deletion, failed_starts, handover, patches
 from ha.client.plan.changed_checks import changed_checks
 from ha.client.plan.current import PROGRAM as PROGRAM
 from ha.client.plan.current import current_cib as current_cib
@@ -142,6 +142,8 @@ def refresh(root: Root, plan: Plan) -> Plan:
     If the plan was interrupted between its writes, the result is the rest of it.
     """
     cib, now_s = current_cib(root), int(time.time())
+    if is_live():
+        cib = failed_starts.after_cleanup(cib, failed_starts.retried_devices(cib, plan.secrets))
     present = configuration_digest(cib)
     if plan.preparation is not None and present == plan.preparation.configuration:
         patch = plan.preparation.completion

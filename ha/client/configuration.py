@@ -15,7 +15,7 @@ import io
 import os
 import re
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -27,9 +27,10 @@ from ha.cib.language.saved_xml import compression_of
 from ha.cib.model.document import Document
 from ha.cib.model.sections import configuration_of
 from ha.client import changes
+from ha.client.editing import failures
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.plan import handover, model
+from ha.client.plan import failed_starts, handover, model
 from ha.client.plan.model import Difference, Plan, SecretSource
 from ha.client.plan.sole_copies import doubtful_marks, keep_marks
 from ha.client.secrets import stored as stored_secrets
@@ -221,13 +222,24 @@ def plan_form(root: Root, form: Form, *, for_writing: bool = False, nodes: Seque
         else:  # in its place: after a comment, moving it would count as a change
             copy.replace(present, compiled.configuration)
 
-    plan = changes.plan_edit(root, replace, cib=cib)
-    differences = (*plan.differences, *(_secret_difference(root, each) for each in new))
+    retried = _retried(cib, new)
+    plan = changes.plan_edit(root, replace, cib=failed_starts.after_cleanup(cib, retried))
+    differences = (*plan.differences, *(_secret_difference(root, each, retried) for each in new))
+    started = {model.configured_name(step.resource) for step in plan.steps if step.operation == "start"}
+    failed = failed_starts.failed_starts(cib, {each.resource for each in new} - started - set(retried))
+    warnings += map(failed_starts.retry_advice, failed)
     return Proposal(msgspec.structs.replace(plan, differences=differences, secrets=tuple(new)), tuple(warnings))
 
 
+def _retried(cib: Element, secrets: Sequence[SecretSource]) -> list[str]:
+    return failed_starts.retried_devices(cib, secrets) if changes.is_live() else []
+
+
 def apply(root: Root, plan: Plan, *, timeout_s: float = changes.DEFAULT_TIMEOUT_S) -> Applied:
-    """Store the plan's secrets on all nodes, then `changes.write` it. A refused write restores the old secrets."""
+    """Store the plan's secrets on all nodes, then `changes.write` it. A refused write restores the old secrets.
+
+    A fence device whose start has failed is cleaned up, so that it is tried with its new secret.
+    """
     if not plan.secrets:
         return Applied(changes.write(root, plan, timeout_s=timeout_s), ())
     cib = changes.current_cib(root)
@@ -235,7 +247,7 @@ def apply(root: Root, plan: Plan, *, timeout_s: float = changes.DEFAULT_TIMEOUT_
     old = [(each.resource, each.parameter, _stored(root, each)) for each in plan.secrets]
     try:
         warnings = store_secrets(root, plan.secrets, cib if changes.is_live() else None)
-        return Applied(changes.write(root, plan, timeout_s=timeout_s), warnings)
+        revision = changes.write(root, plan, timeout_s=timeout_s)
     except ClientError as error:
         if error.code == Exit.OLD or changes.configuration_digest(changes.current_cib(root)) == plan.configuration:
             if changes.is_live():
@@ -244,6 +256,12 @@ def apply(root: Root, plan: Plan, *, timeout_s: float = changes.DEFAULT_TIMEOUT_
                 root, [entry for entry in old if stored_secrets.stored_value(root, *entry[:2]) != entry[2]]
             )
         raise
+    for name in _retried(cib, plan.secrets):
+        try:
+            failures.forget_primitive(root, name)
+        except ClientError as error:
+            warnings += (f"{error}; {failed_starts.retry_advice(name)}",)
+    return Applied(revision, warnings)
 
 
 def store_secrets(root: Root, sources: Sequence[SecretSource], cib: Element | None) -> tuple[str, ...]:
@@ -296,11 +314,12 @@ def _stored(root: Root, source: SecretSource) -> str | None:
     return stored_secrets.stored_value(root, source.resource, source.parameter)
 
 
-def _secret_difference(root: Root, source: SecretSource) -> Difference:
+def _secret_difference(root: Root, source: SecretSource, retried: Collection[str] = ()) -> Difference:
     name, origin = f"{source.resource} {source.parameter}", f"from {source.file or '$' + source.variable}"
     if _stored(root, source) is None:
         return Difference("add", "secret", name, (origin,))
-    return Difference("change", "secret", name, (origin, f"{source.resource} is not restarted for it"))
+    effect = "is tried again with it" if source.resource in retried else "is not restarted for it"
+    return Difference("change", "secret", name, (origin, f"{source.resource} {effect}"))
 
 
 def _missing_secrets(root: Root, compiled: Compiled) -> Iterator[str]:

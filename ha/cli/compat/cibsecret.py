@@ -17,6 +17,7 @@ from lxml.etree import _Element as Element
 from ha.cli.render.result import add_version
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.plan.failed_starts import failed_starts, retry_advice
 from ha.client.secrets import stored as stored_secrets
 from ha.client.source.cib import open_cib, read_cib
 from ha.client.source.xml_input import parsed
@@ -99,7 +100,10 @@ class Command:
         value = self.options.value
         if value is None:  # without a terminal, getpass reads standard input, which may be a file from Windows
             value = getpass.getpass("Secret value: ").removeprefix("\ufeff").removesuffix("\r")
+        is_stored = self._in_cib() == files.MAGIC  # otherwise the CIB changes, which repeats a failed start
         self._set_to(value)
+        if is_stored and failed_starts(self._cib(), [self.resource]):
+            print(f"WARNING: {retry_advice(self.resource)}")
 
     def _set_to(self, value: str) -> None:
         current = self._in_cib()

@@ -54,6 +54,11 @@ def forget(
             send(root, Cleanup(request_id=_request_id(), resource_id=resource_id, node=where, only_failed=False))
 
 
+def forget_primitive(root: Root, name: str) -> None:
+    """Forget the failures of one primitive on all nodes. Raises ClientError."""
+    send(root, Cleanup(request_id=_request_id(), resource_id=name, node="", only_failed=True))
+
+
 def _blocked_as_multiply_active(editor: Editor) -> list[Resource]:
     """Return the resources that multiple-active=block holds. They have no failure, but only a new probe frees them."""
     return [each for each in primitives(editor.cluster.resources) if each.blocked and len(each.active) > 1]
