@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.recent_change import responsible_change
 from ha.client.source.cib import read_cib
 from ha.client.source.waits import dc_waits
 from ha.config.spelling import did_you_mean, nearest
@@ -29,6 +30,7 @@ from ha.root import Root
 
 MAX_SEARCHED_NODES = 8
 """In a cluster with more nodes, suggestions are computed only for a node that the caller names."""
+_OF_FAILURES = ("operation-failed", "agent", "failed-too-often")
 
 SearchResult = Literal["skipped", "found", "nothing", "timeout"]
 
@@ -76,15 +78,24 @@ def explain(root: Root, resource: str, node: str | None = None) -> Explanation:
     """Explain a resource of the running cluster or of CIB_file, for every node or for one. Raises ClientError."""
     cib, waiting = read_cib(root, "ha"), dc_waits(root)
     with paused_collector():  # the search collects between its trials
-        return replace(explain_cib(cib, resource, node, int(time.time())), waiting=waiting)
+        judged = _judged(cib, int(time.time()))
+        found = _explained(judged, resource, node, time.monotonic)
+        return replace(_with_recent_change(root, judged, found), waiting=waiting)
 
 
 def explain_cib(
     cib: bytes, resource_id: str, node_name: str | None, now_s: int, clock: Callable[[], float] = time.monotonic
 ) -> Explanation:
     """Explain a resource of this CIB. `clock` limits the search for changes. Raises ClientError."""
+    return _explained(_judged(cib, now_s), resource_id, node_name, clock)
+
+
+def _judged(cib: bytes, now_s: int) -> Judgement:
     with ClientError.wrapping(CibError, Exit.DATA_ERROR, "the CIB cannot be used: "):
-        judged = judge(cib, now_s)
+        return judge(cib, now_s)
+
+
+def _explained(judged: Judgement, resource_id: str, node_name: str | None, clock: Callable[[], float]) -> Explanation:
     resource, nodes = _resource(judged, resource_id), _nodes(judged, node_name)
     if resource.is_remote_connection and node_name is None:
         nodes = [node for node in nodes if not node.is_remote_kind]
@@ -110,6 +121,25 @@ def explain_cib(
         nodes=tuple(verdicts),
         description=resource.xml.get("description") or "",
     )
+
+
+def _with_recent_change(root: Root, judged: Judgement, found: Explanation) -> Explanation:
+    """Add the change that keeps the resource from running, if it has failed or the search has no remedy for a node."""
+    failed = {each.subjects[0] for each in found.causes if each.code in _OF_FAILURES}
+    is_unsolved = any(each.search in ("nothing", "timeout") for each in found.nodes)
+    if not found.causes or not (failed or is_unsolved):
+        return found
+    parts = primitives([_resource(judged, found.resource)])
+    missing = {each.xml_id for each in parts if each.top.promotable or not planned_nodes(judged.cluster, each)}
+    failures = [each for (name, _), recorded in judged.failures.items() if name in failed for each in recorded]
+    try:
+        cause = responsible_change(root, missing, failures)
+    except ClientError as error:
+        return replace(found, notes=(*found.notes, f"whether a recent change is the cause was not examined: {error}"))
+    if cause is None:
+        return found
+    nodes = tuple(replace(each, search="skipped") if each.search == "nothing" else each for each in found.nodes)
+    return replace(found, causes=(*found.causes, cause), nodes=nodes)
 
 
 def _cycles(trials: Trials, resource: Resource) -> list[Cause]:

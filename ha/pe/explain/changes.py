@@ -15,7 +15,7 @@ from lxml import etree
 from lxml.etree import _Element as Element
 
 from ha.cib.language import scores
-from ha.cib.language.history import parse_transition_key
+from ha.cib.language.history import NOT_CONFIGURED, parse_transition_key
 from ha.cib.language.node_names import is_same_node
 from ha.cib.language.options import ClusterOptions
 from ha.cib.language.scores import readable
@@ -177,10 +177,21 @@ class Candidates:
             yield _removal(f"drop the earlier move {element.get('id')}", command, path_of(element))
 
     def _failures(self) -> Iterator[Change]:
-        names = sorted({base_name(instance.id) for instance in primitives([self.resource])})
-        state = self._state()
-        if state is None:
-            return
+        """Yield the cleanup on this node, or on all if a failure on another node bans the resource from every node."""
+        names = {base_name(instance.id) for instance in primitives([self.resource])}
+        failures = (each for each in self.judged.cluster.failed if base_name(each.resource_id) in names)
+        command = f"ha resource cleanup {quote(self.definition)}"
+        words = f"fix the cause, then clear the failures of {self.definition}"
+        if any(each.node is not self.node and each.element.get("rc-code") == str(NOT_CONFIGURED) for each in failures):
+            states = self.root.findall("status/node_state")
+        else:
+            states = [each for each in (self._state(),) if each is not None]
+            command, words = f"{command} --node {quote(self.node.name)}", f"{words} on {self.node.name}"
+        if paths := [path for state in states for path in self._failure_paths(state, names)]:
+            yield _removal(words, command, *paths)
+
+    @staticmethod
+    def _failure_paths(state: Element, names: set[str]) -> list[str]:
         paths = []
         for pair in state.iterfind("transient_attributes/instance_attributes/nvpair"):
             kind, _, rest = str(pair.get("name")).partition("#")[0].rpartition("-count-")
@@ -192,10 +203,7 @@ class Candidates:
         for entry in state.iterfind("lrm/lrm_resources/lrm_resource"):
             if base_name(str(entry.get("id"))) in names and any(map(_has_failed, entry.iterchildren("lrm_rsc_op"))):
                 paths.append(path_of(entry))
-        if paths:
-            command = f"ha resource cleanup {quote(self.definition)} --node {quote(self.node.name)}"
-            words = f"fix the cause, then clear the failures of {self.definition} on {self.node.name}"
-            yield _removal(words, command, *paths)
+        return paths
 
     def _node(self) -> Iterator[Change]:
         name = self.node.name
