@@ -46,11 +46,13 @@ class _Recorder(ClusterPlayer):
         super().__init__(cib, graph, (), lambda name: cluster.find(name) is not None, _discard, _discard)
         self.transition = transition
         self.recorded: list[Step] = []
+        self.has_cleared = False
 
     def _do(self, action: Element) -> None:
         step = step_of(action, self.transition)
         if step is not None:
             self.recorded.append(step)
+        self.has_cleared |= action.get("operation") == "clear_failcount"
         super()._do(action)
 
 
@@ -82,6 +84,8 @@ def predict(cib: bytes, now_s: int) -> Prediction:
     for transition in range(1, MAX_TRANSITIONS + 1):
         with paused_collector():
             played = _play_transition(edited, transition, now_s)
+            if played.is_only_cleanup:  # as after a corrected parameter; the cluster then decides again at once
+                played = _play_transition(edited, transition, now_s)
             # A scheduler run leaves reference cycles, which would double the memory in use. With the collector paused
             # they are still young, and a full collection would cost as much as the calling program is large.
             gc.collect(0)
@@ -105,6 +109,8 @@ class _Transition(NamedTuple):
     """Empty unless this is the first transition."""
     steps: list[Step]
     is_finished: bool
+    is_only_cleanup: bool
+    """It has no steps, but forgets a failure."""
 
 
 def _play_transition(edited: EditedCib, transition: int, now_s: int) -> _Transition:
@@ -115,4 +121,5 @@ def _play_transition(edited: EditedCib, transition: int, now_s: int) -> _Transit
     summary = tuple(item.text for item in TransitionSummary(cluster).items()) if transition == 1 else ()
     recorder = _Recorder(edited, graph, cluster, transition)
     is_finished = recorder.play()
-    return _Transition(start, summary, recorder.recorded, is_finished)
+    is_only_cleanup = is_finished and recorder.has_cleared and not recorder.recorded
+    return _Transition(start, summary, recorder.recorded, is_finished, is_only_cleanup)
