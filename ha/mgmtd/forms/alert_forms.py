@@ -21,7 +21,13 @@ _RECIPIENT = (
 )
 _OF_WEBHOOK = (
     FormField(FORMAT, "Format", "What the receiver expects", type="select", default=DEFAULT_FORMAT, choices=FORMATS),
-    FormField(ROUTING_KEY, "Routing key", "The integration key, for the format pagerduty", type="password"),
+    FormField(
+        ROUTING_KEY,
+        "Routing key",
+        "The integration key, for the format pagerduty",
+        type="password",
+        fold="PagerDuty",
+    ),
 )
 _ABOUT = "The cluster sends one message when something needs attention, and one when it is over."
 

@@ -44,6 +44,8 @@ class FormSection(Struct, frozen=True):
     """The key of a field that must have a value for the section to apply."""
     prefix: str = ""
     """If set, the section takes any further key that begins like this."""
+    folded: bool = False
+    """The section is rarely needed, and shown only on request unless one of its fields has a value."""
 
 
 class WebForm(Struct, frozen=True):

@@ -31,7 +31,8 @@ def new_section(metadata: Metadata) -> FormSection:
     for name in _actions(metadata):
         advice = advice_for(metadata.actions, name)
         fields += _fields(name, name, replace(advice, interval=advice.interval or DEFAULT_MONITOR_INTERVAL), {})
-    return FormSection("Operations", fields, "An empty field takes the agent's advice. A check shortens the interval.")
+    about = "An empty field takes the agent's advice. A check shortens the interval."
+    return FormSection("Operations", fields, about, folded=True)
 
 
 def stored_section(configuration: Element, primitive: Element, metadata: Metadata) -> FormSection:
@@ -50,7 +51,7 @@ def stored_section(configuration: Element, primitive: Element, metadata: Metadat
         if not named:
             fields += _fields(name, name, Action(name), {})
     about = "An empty field takes the cluster's default. Emptying an interval removes that monitor."
-    return FormSection("Operations", fields, about)
+    return FormSection("Operations", fields, about, folded=True)
 
 
 def settings_of(entries: Entries) -> dict[str, str | None]:

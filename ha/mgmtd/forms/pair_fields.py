@@ -25,7 +25,7 @@ from ha.mgmtd.forms.model import FormField, FormSection
 
 TAGS = {"params.": PARAMETERS, "meta.": META}
 """The kind of attribute set for each prefix of a key."""
-UNFOLDED_PARAMETERS = 6
+UNFOLDED_PARAMETERS = 3
 """Resource agents list their main parameters first. Fence agents sort theirs by name."""
 _USUAL_FOR_DEVICES = ("ip", "username", "password", "identity_file", "lanplus", "devices")
 _ADVANCED = "Advanced parameters"
@@ -75,15 +75,17 @@ def parameter_section(agent: Agent, metadata: Metadata) -> FormSection:
     return FormSection("Parameters", list(fields.values()), about, prefix="params.")
 
 
-def check_section() -> FormSection:
+def check_section(agent: Agent) -> FormSection:
+    """Return the check. It is unfolded for a unit or an init script, whose monitor only looks for a process."""
     about = "A test of readiness and health, beside the agent's monitor. Give at most one kind."
     fields = _meta_fields(meta_attributes.about(Topic.CHECK), "Advanced check settings")
-    return FormSection("Check", fields, about, columns=3)
+    return FormSection("Check", fields, about, columns=3, folded=agent.agent_class == "ocf")
 
 
 def preflight_section() -> FormSection:
     about = "What a drill also tests on each node that may run the resource. A change restarts nothing."
-    return FormSection("Preflight", _meta_fields(meta_attributes.about(Topic.PREFLIGHT)), about, columns=3)
+    fields = _meta_fields(meta_attributes.about(Topic.PREFLIGHT))
+    return FormSection("Preflight", fields, about, columns=3, folded=True)
 
 
 def clone_section(needs: str = "") -> FormSection:
@@ -99,7 +101,7 @@ def meta_section(tree: Tree) -> FormSection:
         replace(each, locked="Start and Stop set this") if each.label == "target-role" else each
         for each in _meta_fields(table, "Advanced meta attributes")
     ]
-    return FormSection("Meta attributes", fields, prefix="meta.")
+    return FormSection("Meta attributes", fields, prefix="meta.", folded=True)
 
 
 class StoredPairs:

@@ -52,7 +52,7 @@ def new(root: Root, cib: Element, kind: str, agent_name: str) -> WebForm:
         return WebForm(title, [naming, parameters, operations, meta])
     return WebForm(title, [
         naming, parameters, FormSection("Placement", [_group_field(cib), _CLONE, _STOPPED]),
-        pair_fields.clone_section(needs=_CLONE.key), operations, pair_fields.check_section(),
+        pair_fields.clone_section(needs=_CLONE.key), operations, pair_fields.check_section(agent),
         pair_fields.preflight_section(), meta,
     ])  # fmt: skip
 
@@ -70,7 +70,7 @@ def existing(root: Root, cib: Element, name: str) -> WebForm:
         sections.append(pair_fields.parameter_section(agent, metadata))
         sections.append(operation_fields.stored_section(configuration, shown, metadata))
         if agent.agent_class != FENCE_CLASS:
-            sections += [pair_fields.check_section(), pair_fields.preflight_section()]
+            sections += [pair_fields.check_section(agent), pair_fields.preflight_section()]
             if parent.tag in ("resources", "group"):
                 general.append(replace(_group_field(cib), value=parent.get("id", "")))
     elif shown.find("instance_attributes") is not None:

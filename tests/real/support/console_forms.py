@@ -29,8 +29,9 @@ def enter(page: Page, values: Mapping[str, str]) -> None:
     for label, value in values.items():
         control = field(page, label)
         is_choice = control.evaluate("element => element.tagName") == "SELECT"
-        if not control.is_visible():
-            page.locator("details.fold", has=control).locator("> summary").click()
+        closed = page.locator("details:not([open])", has=control)
+        while closed.count():
+            closed.first.locator("> summary").click()
         (control.select_option if is_choice else control.fill)(value)
         control.press("Tab")
 

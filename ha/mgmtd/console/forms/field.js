@@ -63,8 +63,9 @@ export class Field {
     return this.value !== this.initial || Boolean(this.removal?.checked);
   }
 
+  /** Open the field's fold, and its section. */
   unfold() {
-    this.element.closest("details")?.setAttribute("open", "");
+    for (let fold = this.element.closest("details"); fold; fold = fold.parentElement?.closest("details")) fold.open = true;
   }
 
   showMistake(text) {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // One section of a form: its usual fields, the folded ones, and those that the user adds by name.
+// A rarely needed section is folded as a whole. A folded field is still a part of the form, and keeps its value.
 
 import { button, field as labelled } from "../components.js";
 import { h, uniqueId } from "../dom.js";
@@ -15,11 +16,16 @@ export class Section {
     const folds = [...new Set(spec.fields.map((each) => each.fold))].filter(Boolean);
     const heading = h("h2", { id: uniqueId() }, spec.title);
     this.usual = grid("");
-    this.element = h("section", { class: "card", "aria-labelledby": heading.id },
-      h("div", null, heading, h("p", { class: "muted" }, spec.about)),
+    const about = h("p", { class: "muted" }, spec.about);
+    const content = [
       this.usual,
       folds.map((fold) => h("details", { class: "fold" }, h("summary", null, `${fold} (${under(fold).length})`), grid(fold))),
-      spec.prefix ? this.adder(find) : null);
+      spec.prefix ? this.adder(find) : null,
+    ];
+    this.element = h("section", { class: "card", "aria-labelledby": heading.id }, spec.folded
+      ? h("details", { class: "folded" }, h("summary", null, heading), about, content)
+      : [h("div", null, heading, about), content]);
+    for (const field of this.fields) if (field.spec.value) field.unfold();
   }
 
   /** Add and return a field that the server has not listed. */
