@@ -325,6 +325,56 @@ def test_an_edit_keeps_a_password_and_does_not_overwrite_a_concurrent_change(con
     assert "hush" not in console.ha("config", "export")
 
 
+def shown_fields(page):
+    controls = page.locator("form .field :is(input, select, textarea)[name]:visible")
+    return controls.evaluate_all("controls => controls.map((each) => each.name)")
+
+
+def test_a_form_shows_the_common_fields_and_hides_no_value_and_no_mistake(console, page):
+    console.log_in(page, at="#/new/resource")
+    enter(page, {"Agent": "IPaddr2"})
+    expect(field(page, "ip")).to_be_visible()
+    usual = ["name", "agent", "params.ip", "params.nic", "params.cidr_netmask", "group", "clone", "stopped"]
+    assert shown_fields(page) == usual
+
+    enter(page, {"Agent": "Dummy"})
+    expect(field(page, "ip")).to_have_count(0)
+    enter(page, {"Name": "shop", "monitor tolerate-timeouts": "2", "priority": "high"})
+    for title in ("Operations", "Meta attributes"):
+        page.get_by_role("heading", name=title).click()
+    expect(field(page, "priority")).to_be_hidden()
+    press(page, "Review")
+    expect(field(page, "priority")).to_be_focused()
+    field(page, "priority").fill("7")
+    expect(field(page, "monitor tolerate-timeouts")).to_be_hidden()
+    press(page, "Review")
+    confirm(page, "shop")
+
+    page.goto(f"{console.url}/#/edit/resources/shop")
+    for label, value in (("priority", "7"), ("monitor tolerate-timeouts", "2")):
+        expect(field(page, label)).to_be_visible()
+        expect(field(page, label)).to_have_value(value)
+    expect(field(page, "preflight-command")).to_be_hidden()
+
+
+def test_a_phones_first_screen_has_the_verdict_and_the_resources_despite_many_problems(console, page):
+    console.log_in(page)
+    show(page, large_status())
+    rows = page.get_by_role("region", name="Resources", exact=True).get_by_role("listitem")
+    for width, height in ((375, 667), (390, 844)):
+        page.set_viewport_size({"width": width, "height": height})
+        expect(rows).to_have_count(8)
+        expect(rows.first).to_contain_text(re.compile("service-900.*failed.*node-01"))
+        for part in (
+            page.locator(".title .badge"),
+            rows.first,
+            rows.last,
+            page.get_by_role("heading", name="9 problems"),
+        ):
+            expect(part).to_be_in_viewport(ratio=1)
+        assert not scrolls_sideways(page)
+
+
 def test_an_earlier_configuration_is_restored_but_never_over_an_unseen_change(console, mgmtd, page):
     console.ha("resource", "set", "site", "fake=postgres://shop:hunter33@db/shop")
     before = console.ha("config", "export")

@@ -26,6 +26,7 @@ def test_a_mistake_stands_at_its_field_and_nothing_typed_is_lost(console, page):
     expect(field(page, "Agent")).to_have_accessible_description(re.compile("not installed.*Dummy"))
     enter(page, {"Agent": "Dummy", "stop timeout": "soon", "Clone": "clone", "clone-max": "2"})
     meta = page.get_by_role("region", name="Meta attributes")
+    meta.get_by_role("heading").click()
     meta.get_by_text("Add one that is not listed").click()
     meta.get_by_label("Its name").press_sequentially("owner\n")
     page.keyboard.type("sales")
@@ -42,7 +43,7 @@ def test_a_mistake_stands_at_its_field_and_nothing_typed_is_lost(console, page):
     expect(link(page.get_by_role("region", name="Not running"), "shop")).to_be_visible()
     assert all(text in console.ha("config", "export") for text in ("clone-max", "owner: sales"))
 
-    press(page, "shop")
+    press(page.get_by_role("region", name="Resources", exact=True), "shop")
     choose_action(page, "Delete")
     confirm(page, "shop-clone")
     expect(page).to_have_url(f"{console.url}/#/")

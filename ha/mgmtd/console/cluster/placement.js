@@ -21,7 +21,7 @@ export function urgency({ state, resource }) {
 }
 
 /** Return true for a running connection to a guest or a container. Its node, or the resource inside, stands for it. */
-function isHidden({ implicit, agent, state }) {
+export function isHidden({ implicit, agent, state }) {
   return implicit && agent === "ocf:pacemaker:remote" && state === "started";
 }
 

@@ -8,12 +8,15 @@ import { count } from "../format.js";
 import { acceptedCard, problemsCard } from "../problems.js";
 import { clusterReadiness } from "../readiness.js";
 import { may, store, subscribe } from "../store.js";
+import { glanceCard, PHONE } from "./glance.js";
 import { nodeItem, overview, pingNodes, resourceList } from "./picture.js";
 import { arrange } from "./placement.js";
 import { Playground } from "./playground.js";
 import { activity, figures, health, uncheckedCard } from "./summary.js";
 
 const IDLE_PLACE = "";
+/** No node has this name. */
+const GLANCE_PLACE = " ";
 const MANY_NODES = 8;
 /** How many resources a list shows until it is expanded. */
 const LIMITS = { fewNodes: 12, manyNodes: 5, idle: 12 };
@@ -49,11 +52,17 @@ class ClusterView {
       h("div", { class: "page-header", "data-key": "header" },
         h("div", { class: "row title" }, h("h1", null, "Cluster"), status && this.healthBadge(status)),
         h("p", { class: "muted activity" }, status && activity(status))),
-      status ? [figures(status), problemsCard(status.problems), acceptedCard(status.accepted), uncheckedCard(status), clusterReadiness(status)]
+      status ? [this.top(status), acceptedCard(status.accepted), uncheckedCard(status), clusterReadiness(status)]
         : loading("Waiting for the cluster's status…"),
       this.playground?.bar(),
       status && this.placement(status));
     recoverFocus(focused);
+  }
+
+  /** On a phone the resources come first, because a few problems would fill its screen. */
+  top(status) {
+    if (!PHONE.matches) return [figures(status), problemsCard(status.problems)];
+    return [glanceCard(status, this.expansion(GLANCE_PLACE)), problemsCard(status.problems), figures(status)];
   }
 
   healthBadge(status) {
@@ -65,12 +74,16 @@ class ClusterView {
     return badge(tone, text, symbol);
   }
 
-  list(units, place, limit) {
+  expansion(place) {
     const toggle = () => {
       if (!expanded.delete(place)) expanded.add(place);
       this.schedule();
     };
-    return resourceList(units, place, { limit, toggle, isExpanded: expanded.has(place) });
+    return { toggle, isExpanded: expanded.has(place) };
+  }
+
+  list(units, place, limit) {
+    return resourceList(units, place, { limit, ...this.expansion(place) });
   }
 
   setFilter(text) {
@@ -109,5 +122,6 @@ class ClusterView {
 export function mount(container, { signal }) {
   const view = new ClusterView(container, signal);
   view.render();
+  PHONE.addEventListener("change", () => view.schedule(), { signal });
   for (const field of ["status", "links", "connection"]) subscribe(field, () => view.schedule(), signal);
 }
