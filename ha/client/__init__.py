@@ -10,6 +10,7 @@ keep (docs/reference/python.md), so they cannot move. Other code belongs in a pa
 Changing the cluster:
 
     alerts *         configures alerts, and sends them
+    explanation *    why a resource runs where it does, and which change would move or start it
     fencing *        configures fence devices, fences nodes, and forces quorum
     rehearsal *      predicts what a failure would do
     remote_nodes *, resources *, constraints *, nodes *, options *      the verbs for one kind of object each
@@ -28,7 +29,6 @@ Observing it:
 
     health           whether a load balancer may use this node
     metrics          for a monitoring system
-    explanation *    why a resource runs where it does
     status *         what runs where, and what is wrong
     timeline *       what happened in an incident
     forecast         what would happen if a node failed now; the engine of the rehearsal

@@ -4,32 +4,42 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Collection
+from datetime import datetime
+from itertools import pairwise
 from typing import Literal
 
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ha.cib.language.values import integer
+from ha.client import history
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.recent_change import responsible_change
+from ha.client.plan.model import PlanError, configured_name
 from ha.client.source.cib import read_cib
 from ha.client.source.waits import dc_waits
+from ha.config.name_lists import listed
 from ha.config.spelling import did_you_mean, nearest
 from ha.pe.explain import account
 from ha.pe.explain.causes import Cause, root_causes, sentence
 from ha.pe.explain.order_cycles import order_cycles
 from ha.pe.explain.recorded_run import Judgement, judge, planned_nodes, present, reaches
-from ha.pe.explain.search import Found, OutOfTime, Search
+from ha.pe.explain.search import LIMIT_S, Found, OutOfTime, Search
 from ha.pe.explain.trials import Trials
 from ha.pe.io.collector import paused_collector
-from ha.pe.model.cluster import Node, Resource
+from ha.pe.model.cluster import FailedOperation, Node, Resource
 from ha.pe.model.document import CibError
 from ha.pe.view import primitives
 from ha.root import Root
 
 MAX_SEARCHED_NODES = 8
 """In a cluster with more nodes, suggestions are computed only for a node that the caller names."""
+MAX_UNDONE_CHANGES = 5
+"""How many of the newest changes are undone on a copy of the CIB."""
+FAILS_WITHIN_S = 900
+"""A failure that follows a change by more than this is not blamed on it."""
+CLOCK_SKEW_S = 5
 _OF_FAILURES = ("operation-failed", "agent", "failed-too-often")
 
 SearchResult = Literal["skipped", "found", "nothing", "timeout"]
@@ -123,25 +133,6 @@ def _explained(judged: Judgement, resource_id: str, node_name: str | None, clock
     )
 
 
-def _with_recent_change(root: Root, judged: Judgement, found: Explanation) -> Explanation:
-    """Add the change that keeps the resource from running, if it has failed or the search has no remedy for a node."""
-    failed = {each.subjects[0] for each in found.causes if each.code in _OF_FAILURES}
-    is_unsolved = any(each.search in ("nothing", "timeout") for each in found.nodes)
-    if not found.causes or not (failed or is_unsolved):
-        return found
-    parts = primitives([_resource(judged, found.resource)])
-    missing = {each.xml_id for each in parts if each.top.promotable or not planned_nodes(judged.cluster, each)}
-    failures = [each for (name, _), recorded in judged.failures.items() if name in failed for each in recorded]
-    try:
-        cause = responsible_change(root, missing, failures)
-    except ClientError as error:
-        return replace(found, notes=(*found.notes, f"whether a recent change is the cause was not examined: {error}"))
-    if cause is None:
-        return found
-    nodes = tuple(replace(each, search="skipped") if each.search == "nothing" else each for each in found.nodes)
-    return replace(found, causes=(*found.causes, cause), nodes=nodes)
-
-
 def _cycles(trials: Trials, resource: Resource) -> list[Cause]:
     """Return the order cycles that contain the resource, or any part of its group, clone or bundle."""
     own = {each.get("id") for each in resource.outermost.xml.iter()}
@@ -186,3 +177,67 @@ def _with_suggestions(verdict: NodeVerdict, search: Search) -> NodeVerdict:
 
 def _suggestion(found: Found) -> Suggestion:
     return Suggestion(found.change.words, tuple(found.change.command.strip().splitlines()), tuple(found.elsewhere))
+
+
+# The change that is to blame -----------------------------------------------------------------------------------------
+
+
+def _with_recent_change(root: Root, judged: Judgement, found: Explanation) -> Explanation:
+    """Add the change that keeps the resource from running, if it has failed or the search has no remedy for a node."""
+    failed = {each.subjects[0] for each in found.causes if each.code in _OF_FAILURES}
+    is_unsolved = any(each.search in ("nothing", "timeout") for each in found.nodes)
+    if not found.causes or not (failed or is_unsolved):
+        return found
+    parts = primitives([_resource(judged, found.resource)])
+    missing = {each.xml_id for each in parts if each.top.promotable or not planned_nodes(judged.cluster, each)}
+    failures = [each for (name, _), recorded in judged.failures.items() if name in failed for each in recorded]
+    try:
+        cause = _responsible_change(root, missing, failures)
+    except ClientError as error:
+        return replace(found, notes=(*found.notes, f"whether a recent change is the cause was not examined: {error}"))
+    if cause is None:
+        return found
+    nodes = tuple(replace(each, search="skipped") if each.search == "nothing" else each for each in found.nodes)
+    return replace(found, causes=(*found.causes, cause), nodes=nodes)
+
+
+def _responsible_change(root: Root, missing: Collection[str], failures: Collection[FailedOperation]) -> Cause | None:
+    """Return the newest change whose undoing would start or promote one of the `missing` primitives.
+
+    `failures` are those that keep them from running. Any change of parameters makes the cluster try a failed resource
+    again, so such a change counts only if a failure has followed it closely. Raises ClientError.
+    """
+    deadline = time.monotonic() + LIMIT_S
+    for later, (change, before) in enumerate(pairwise(history.revisions(root, MAX_UNDONE_CHANGES + 1))):
+        if time.monotonic() > deadline or _adds_any(change, missing):
+            break
+        try:
+            steps = history.plan_restore(root, before.name).steps
+        except PlanError:
+            continue  # the restore would be refused, so it is no remedy
+        gains = (step for step in steps if step.operation in ("start", "promote") and not step.is_due)
+        if any(configured_name(step.resource) in missing for step in gains):
+            is_to_blame = not failures or any(_follows(each, change) for each in failures)
+            return _change_as_cause(change, before, later) if is_to_blame else None
+    return None
+
+
+def _adds_any(change: history.Revision, names: Collection[str]) -> bool:
+    return any(each.action == "add" and each.name in names for each in change.differences or ())
+
+
+def _follows(failure: FailedOperation, change: history.Revision) -> bool:
+    if not change.time:
+        return False
+    failed_s = integer(failure.element.get("last-rc-change")) or 0
+    return -CLOCK_SKEW_S <= failed_s - datetime.fromisoformat(change.time).timestamp() <= FAILS_WITHIN_S
+
+
+def _change_as_cause(change: history.Revision, before: history.Revision, later: int) -> Cause:
+    """`later` counts the changes since. The text has no values, because an earlier one may be a secret."""
+    which = "a recent change" if later else "the last change"
+    what = listed(str(each) for each in change.differences or ())
+    text = f"this began with {which} of the configuration, number {change.name} ({what})"
+    undo = "to undo it and all later changes" if later else "to undo it"
+    remedy = f"see it with `ha config diff {before.name} {change.name}`; {undo}: ha config restore {before.name}"
+    return Cause(text, remedy, "recent-change")
