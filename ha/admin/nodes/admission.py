@@ -75,7 +75,7 @@ class Admission:
             report(f"{node} passes the drill")
             missing = self._test_fencing(boot_id, report) if self.fences else []
         if missing:
-            self._cluster.mark_unready(node)
+            missing = [*missing, *self._cluster.mark_unready(node)]
             if self._survey() is not None:
                 self._peers.ask(node, requests.Release(is_ready=False), object)
             raise ClientError(Exit.UNSATISFIED, "\n".join((f"{node} is not ready, and stays in standby:", *missing)))

@@ -94,10 +94,14 @@ class LiveCluster:
         """Put the node into standby, and wait until its resources have moved."""
         return self._commit(nodes.standby(self._root, [node]))
 
-    def mark_unready(self, node: str) -> None:
-        """Let the status show why the node stays in standby, so that it does not advise ending that by hand."""
-        if node in self.facts().online:
-            set_transient(self._root, node, FAILED_ADMISSION, "true")
+    def mark_unready(self, node: str) -> list[str]:
+        """Let the status show why the node stays in standby. Return a sentence if that has failed."""
+        try:
+            if node in self.facts().online:
+                set_transient(self._root, node, FAILED_ADMISSION, "true")
+        except ClientError as error:
+            return [f"the status will not show why {node} is in standby: {error}"]
+        return []
 
     def end_standby(self, node: str) -> Result:
         if not self.is_in_standby(node):

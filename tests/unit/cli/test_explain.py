@@ -172,7 +172,7 @@ def test_failures_are_named_and_cleared() -> None:
 def test_starting_a_down_node_is_suggested() -> None:
     lines = said(cib(resources=STICKY, history=ON_N1, down=["n2"], constraints=MUST_N2))
     assert "why not on n2: the node is offline" in lines
-    assert any(line.endswith(": start the cluster on n2") for line in lines)
+    assert any(line.endswith(": power on n2 if necessary, and start the cluster there") for line in lines)
 
 
 def test_reports_that_no_change_helps() -> None:

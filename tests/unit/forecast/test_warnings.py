@@ -14,6 +14,7 @@ from tests.unit.forecast.clusters import DATABASE, PAIR, REPLICATED, Idle
 from tests.unit.rehearsal.test_rehearsal import DUMMY, NODES, power
 
 MANY = {f"r{number}": DUMMY for number in range(8)}
+START_N2 = "power on n2 if necessary; if the cluster does not start at boot, run there: ha cluster start"
 
 
 @pytest.fixture
@@ -172,10 +173,10 @@ def test_maintenance_mode_and_an_unmanaged_resource_are_suspensions(idle):
 @pytest.mark.parametrize(
     ("nodes", "text"),
     [
-        (PAIR, "if n1 fails, web stays down: n2 is offline; on n2: ha cluster start"),
+        (PAIR, f"if n1 fails, web stays down: n2 is offline; {START_N2}"),
         (
             NODES,
-            "if n1 or n3 fails, the cluster loses quorum and web stays down: n2 is offline; on n2: ha cluster start",
+            f"if n1 or n3 fails, the cluster loses quorum and web stays down: n2 is offline; {START_N2}",
         ),
     ],
 )

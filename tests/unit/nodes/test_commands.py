@@ -101,6 +101,7 @@ def test_a_node_that_fails_the_drill_stays_in_standby_and_is_not_fenced(machines
     with pytest.raises(ClientError, match="stays in standby:\nnginx is not installed"):
         world.addition(ADD).run(print)
     assert world.standby == {"n4"} and not world.fenced and not standby_marker(world["n4"].root).exists()
+    assert world.unready == {"n4"}
     world.obstacles.clear()
     world.addition(ADD).run(print)
     world.assert_whole(["n1", "n2", "n3", "n4"])

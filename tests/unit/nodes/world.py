@@ -191,6 +191,7 @@ class World:
         self.machines, self.former, self.current = {}, [], None
         self.listed, self.has_changed_list = [f"n{number}" for number in range(1, count + 1)], False
         self.standby, self.unclean, self.fenced, self.steps = set(), set(), [], 0
+        self.unready = set()
         self.interrupt = lambda: None
         self.changed_facts, self.obstacles, self.outlets = {}, defaultdict(list), {}
         self._lock = threading.RLock()
@@ -319,7 +320,12 @@ class World:
     def evacuate(self, name):
         return self._change(lambda: self.standby.add(name))
 
+    def mark_unready(self, name):
+        self.unready.add(name)
+        return []
+
     def end_standby(self, name):
+        self.unready.discard(name)
         return self._change(lambda: self.standby.discard(name))
 
     def add(self, name):
