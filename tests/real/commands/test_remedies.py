@@ -99,11 +99,13 @@ def test_an_earlier_change_is_named_with_the_price_of_its_restore(ha):
     assert "ha config restore" not in ha("explain", "new")
 
 
-def test_a_clone_without_a_promoted_instance_quotes_its_agent(ha):
+def test_a_clone_without_a_promoted_instance_quotes_its_agent(playground, ha):
     ha("resource", "create", "db", "ocf:own:Terse", "--promotable")
     reason = "on n1, n2: the agent has logged: My data is out-of-date"
     assert f"no instance of db-clone is promoted; {reason}" in ha("status")
-    assert reason in ha("explain", "db")
+    explained, check = ha("explain", "db"), "crm_resource --resource db --force-check"
+    assert reason in explained and check in explained
+    assert "My data is out-of-date" in playground.run("n2", *check.split()).stdout
 
 
 @pytest.mark.parametrize("is_saved", [False, True], ids=["file", "saved-plan"])

@@ -85,6 +85,22 @@ def test_a_failure_that_bans_every_node_is_cleaned_up_on_all():
     assert commands(said(not_configured()))[0] == "ha resource cleanup a"
 
 
+def test_a_clone_without_a_promoted_instance_has_the_reasons_of_its_agents():
+    promotable = '<meta_attributes id="m"><nvpair id="p" name="promotable" value="true"/></meta_attributes>'
+    failed = operation("a", "promote", "n1", rc=1, name="a_last_failure_0", more='exit-reason="the disk is full"')
+    degraded = operation("a", "monitor", "n2", interval_ms=10_000, rc=190, call=2, more='exit-reason="no WAL"')
+    history = {
+        "n1": {"a": failed + operation("a", "start", "n1", call=4)},
+        "n2": {"a": operation("a", "start", "n2") + degraded},
+    }
+    text = cib(resources=f'<clone id="db">{promotable}{primitive("a")}</clone>', history=[history])
+    (problem,) = (each for each in status_of(view_of(text, NOW)).problems if each.code == "not-promoted")
+    assert problem.text == (
+        "no instance of db is promoted; on n1: the promotion failed: the disk is full; on n2: the agent reports: no WAL"
+    )
+    assert "  cause: on n1: promote of a failed: the disk is full" in said(text, "db", None)
+
+
 def test_the_remedy_for_an_offline_node_begins_with_its_power():
     status = status_of(view_of(cib(nodes=("n1", "n2", "n3"), down=["n3"]), NOW))
     remedy = next(each.remedy for each in status.problems if each.subjects == ("n3",))
