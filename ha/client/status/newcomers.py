@@ -34,7 +34,10 @@ def never_joined(
             text, remedy = f"{name} is running, but has not joined the cluster", f"to see why, run on {name}: ha status"
         else:
             text = f"{name} is configured and has never joined, so its vote is missing"
-            remedy = f"{start_remedy(name)}; if it is not to join: ha node delete {name}"
+            remedy = (
+                f"{start_remedy(name)}; if it runs already, check the firewalls with `ha status` there; "
+                f"if it is not to join: ha node delete {name}"
+            )
         yield warning("node-never-joined", [name], text, remedy)
 
 
