@@ -119,7 +119,9 @@ def test_a_corrected_secret_starts_a_fence_device_and_names_the_cleanup_of_a_res
     secret.write_text("wrong-one")
     assert "Unable to login" in ha("apply", "--merge", file)
     advice = "a new secret does not repeat it; run: ha resource cleanup app"
-    assert advice in playground.run("n1", "cibsecret", "set", "app", "password", "another").stdout
+    from_windows = r"printf '\357\273\277another\r\n' | setsid --wait cibsecret set app password"
+    assert advice in playground.run("n1", "sh", "-c", from_windows).stdout
+    assert playground.run("n1", "cibsecret", "get", "app", "password").stdout == "another\n"
 
     secret.write_text("right")
     planned = ha("plan", "--merge", "--file", file, "--save", plan)
