@@ -11,7 +11,7 @@ from lxml import etree
 
 from ha.cib.language.meta_attribute import Topic
 from ha.cib.language.meta_attributes import ALL_META, LIMITS, RESOURCE_META, SENT_TO_LRMD
-from ha.config.agents import Catalog
+from ha.config.agents import Agent, Catalog
 from ha.config.convert import pacemaker, way_back
 from ha.config.form.export import export_data
 from ha.config.form.json_schema import json_schema
@@ -71,7 +71,8 @@ def test_a_key_of_its_own_is_read_exported_and_in_the_schema(name):
 
 
 def test_the_console_has_one_field_for_each_offered_attribute():
-    sections = [pair_fields.check_section(), pair_fields.preflight_section(), pair_fields.clone_section()]
+    check = pair_fields.check_section(Agent("systemd", "", "nginx"))
+    sections = [check, pair_fields.preflight_section(), pair_fields.clone_section()]
     sections.append(pair_fields.meta_section(Tree(etree.Element("configuration"))))
     labels = [field.label for section in sections for field in section.fields]
     offered = names(lambda row: row.is_offered and row.topic not in (Topic.GROUP, Topic.INTERNAL))
