@@ -221,6 +221,10 @@ def try_login(shell: Shell, node: str) -> None:
 def occupied(node: str, machine: Machine) -> ClientError:
     """Return the refusal of a machine that is not empty."""
     owner = machine.newcomer or (machine.settings and machine.settings.identity)
+    if owner and owner.node != node and machine.is_running:
+        text = f"the name or address of {node} leads to the running node {owner.node} of cluster {owner.cluster}. "
+        remedy = f"Name {node}'s own fixed address. If you mean that machine, first remove it from its cluster"
+        return ClientError(Exit.EXISTS, f"{text}Nothing was changed. ", remedy)
     what = f"node {owner.node} of cluster {owner.cluster}" if owner else ", ".join(machine.files) or "a running cluster"
     text = f"the machine {node} is not empty: it has {what}. Nothing was changed. "
     return ClientError(Exit.EXISTS, text, "To empty it, run there: ha cluster destroy")

@@ -149,6 +149,10 @@ def add(
             continue
         remark = nodes.add(root, name, votes)
         terminal.line(f"{name} is a node of the cluster ({remark})")
+        terminal.warn(
+            f"this has added only a vote: until {name} runs, the cluster may survive fewer failures. "
+            f"To set up a machine instead, run `ha node delete {name}`, and then: ha cluster add-node {name}=ADDRESS"
+        )
 
 
 def _check_options(names: tuple[str, ...], remote: bool, remote_options: dict[str, Any]) -> None:

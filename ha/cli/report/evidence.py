@@ -157,6 +157,9 @@ def _written_since(path: Path, since_s: float) -> bool:
 def _keys(root: Root, found: Evidence) -> set[str]:
     try:
         text, secrets = masked_keys(_decoded(root.authkeys))
+    except PermissionError:  # logd collects another node's report, and rightly cannot read the keys
+        found.remarks.append(f"the methods of the keys are left out, because only root may read {root.authkeys}")
+        return set()
     except (OSError, ConfigError) as error:
         found.remarks.append(f"{root.authkeys}: {error}")
         return set()

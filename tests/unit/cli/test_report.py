@@ -17,6 +17,7 @@ from click.testing import CliRunner
 from ha.cib.language.digests import operation_digest
 from ha.cli.compat.crm_report import main as crm_report
 from ha.cli.ha.report import report
+from ha.cli.report import evidence
 from ha.cli.report.cibs import Cibs, parsed
 from ha.cli.report.evidence import collect, mask_other_releases
 from ha.cli.report.settings_files import masked_ha_cf, masked_keys
@@ -159,6 +160,18 @@ def test_nothing_is_overwritten(root: Root, short_path: Path) -> None:
 def test_old_logs_are_left_out(root: Root) -> None:
     os.utime(root.log_dir / "ha-log", (1_000_000, 1_000_000))
     assert "logs/ha-log" not in collect(root, 2_000_000).files
+
+
+def test_keys_that_only_root_may_read_are_no_error(root: Root, monkeypatch: pytest.MonkeyPatch) -> None:
+    def as_hacluster(path: Path, read=evidence._bytes) -> bytes:
+        if path == root.authkeys:
+            raise PermissionError(13, "Permission denied")
+        return read(path)
+
+    monkeypatch.setattr(evidence, "_bytes", as_hacluster)
+    assert [remark for remark in collect(root, 0).remarks if "authkeys" in remark] == [
+        f"the methods of the keys are left out, because only root may read {root.authkeys}"
+    ]
 
 
 def test_a_malformed_cib_is_left_out(root: Root) -> None:

@@ -162,6 +162,7 @@ def test_the_output_and_exit_code_of_each_command(
         (["list"], 0, "n1  1 vote   member\nn2  2 votes  away\nnode list 3, agreed while the cluster ran; with quorum"),
         (["add", "N4", "--votes", "2"], 0, "n4 is a node of the cluster (node list 2)\n"),
         (["add", "n5"], 0, "n5 is a node of the cluster (node list 1)\n"),
+        (["add", "n6"], 0, "run `ha node delete n6`, and then: ha cluster add-node n6=ADDRESS\n"),
         (["delete", "n2", "n9"], 105, "n2 is deleted\nha node: n9: there is no node n9\n"),
     ],
 )

@@ -6,7 +6,10 @@ import re
 import pytest
 
 from ha.admin.nodes.creating import Creation
+from ha.admin.nodes.requests import Identity, Machine
+from ha.admin.nodes.situation import occupied
 from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
 from ha.lib.environment.settings import standby_marker
 
 ADD = "n4=192.0.2.4"
@@ -84,6 +87,12 @@ def test_a_refusal_names_its_cause_and_changes_nothing(machines, nodes, fault, c
     with pytest.raises(ClientError, match=cause):
         getattr(world, command)(argument).run(print)
     assert world.files() == before and not world.standby
+
+
+def test_an_address_that_leads_to_a_running_node_is_no_reason_to_destroy_it():
+    error = occupied("n4", Machine("boot", (), True, ("/etc/ha.d/ha.cf",), Identity("demo", "n2"), None))
+    assert error.code == Exit.EXISTS
+    assert "leads to the running node n2 of cluster demo" in error.text and "destroy" not in error.remedy
 
 
 def test_no_machine_is_written_if_one_is_not_empty(machines):
