@@ -19,14 +19,16 @@ _QUOTED = r"""'(?P<single>[^']*)(?P<single_end>'?)|"(?P<double>(?:[^"\\]|\\.?)*)
 _QUOTED_PART = re.compile(rf"[ \t]*(?:{_QUOTED})", re.DOTALL)
 _UNQUOTED_PART = re.compile(r"(?:[^\\\n]|\\.?)*", re.DOTALL)
 _LINE_START = re.compile(r"\s*(?:[#;][^\n]*|(?P<name>[^=\n]*)(?P<equals>=?))", re.ASCII)
-_BEFORE_COMMENT = re.compile(
-    r"""(?>\\.|'[^'\n]*'|"(?:[^"\\\n]|\\.)*"|[^\\\n])*?(?=(?P<comment>[ \t]#[^\n]*))""", re.DOTALL
-)
+_COMMENT = r"(?:(?<![ \t\xa0])|(?<=\\.))[ \t\xa0]++(?P<comment>#[^\n]*)"
+"""Matches a comment from the first blank before it. Text that is pasted from a web page has no-break spaces there."""
+_BEFORE_COMMENT = re.compile(rf"""(?>\\.|'[^'\n]*'|"(?:[^"\\\n]|\\.)*"|[^\\\n])*?(?={_COMMENT})""", re.DOTALL)
 """Matches unquoted text up to a comment. The text may be a command line, in whose quotes `#` begins none."""
 _EXPORT = re.compile(r"export[ \t]+")
 _EXPANSION = re.compile(r"""(?>'[^']*'|\\.|"(?:[^"\\$`]|\\.)*"?|[^$`])*+[$`]""", re.DOTALL)
 """Matches a value up to the first `$` or backquote that a shell would act on."""
 _SECOND_ASSIGNMENT = re.compile(rf"""(?:'[^']*'|"[^"]*"|[^\s'"])*[ \t]+{_NAME.pattern}=""")
+_ONLY_ASSIGNMENTS = re.compile(r"[\w/][\w/.:-]*(?:[ \t]+[A-Z_][A-Z0-9_]*=[^\s=]+)+[ \t]*")
+"""Matches the value in `E=1 F=2`, but not the options of a command, as in `ssh -o Port=22`."""
 _NOT_PASSABLE = re.compile("[\0\udc80-\udcff]")
 
 
@@ -82,7 +84,8 @@ def parse(text: str, source: str, *, with_shell_forms: bool = False) -> Parsed:
             mistakes.append(f"{place}: {name} is ignored: {reason}")
         else:
             assignments.append(Assignment(name, value.text, place))
-            mistakes += [f"{place}: {name} {value.doubt}"] if value.doubt else []
+            doubt = value.doubt or (_doubt_without_export(name, value.written) if with_shell_forms else "")
+            mistakes += [f"{place}: {name} {doubt}"] if doubt else []
     return Parsed(tuple(assignments), tuple(mistakes))
 
 
@@ -92,6 +95,18 @@ def _why_only_for_a_shell(written: str) -> str:
         return "nothing is expanded here; write the value itself, in single quotes if it has `$` or a backquote"
     if _SECOND_ASSIGNMENT.match(written):
         return "its line sets several variables; give each its own line"
+    return ""
+
+
+def _doubt_without_export(name: str, written: str) -> str:
+    """Return why a value was probably written for a shell, or "".
+
+    A password may have `$` anywhere, so only a variable's own name counts, as in `PATH=$PATH:/opt/bin`.
+    """
+    if _EXPANSION.match(written) and re.search(rf"\$\{{?{name}\b", written):
+        return f"contains ${name} as text, because nothing is expanded here; write the whole value"
+    if _ONLY_ASSIGNMENTS.fullmatch(written):
+        return "has the rest of its line as its value; give each variable its own line, or quote the value"
     return ""
 
 
@@ -105,7 +120,7 @@ def _value(text: str, start: int, *, with_shell_forms: bool) -> _Value:
             doubt = "lacks its closing quote, so its value includes the rest of the file"
     if with_shell_forms and (rest := _BEFORE_COMMENT.match(text, position)):
         end = rest.end("comment")
-        if re.match(r"[ \t]#+[^\s#]", rest["comment"]):  # it may be the rest of a password
+        if re.match(r"#+[^\s#]", rest["comment"]):  # it may be the rest of a password
             doubt = "ends before `#`; quote the value if the rest belongs to it, or else put a space after `#`"
     else:
         rest = _UNQUOTED_PART.match(text, position)

@@ -64,6 +64,9 @@ def test_a_mistake_is_named_by_its_line_and_without_the_value(line: str, value: 
         ("A=ssh -p 2222  # it's the jump host \\\nB=1", {"A": "ssh -p 2222", "B": "1"}),
         ('A="ssh -p 2222"\t# why\nB= # none\nC=#1', {"A": "ssh -p 2222", "B": "", "C": "#1"}),
         ("A=ssh -i 'key # 2' # why\nB=a \\# b\nC=a\\ #b", {"A": "ssh -i 'key # 2'", "B": "a # b", "C": "a #b"}),
+        ("A=ssh -p 2222\u00a0\u00a0# our port\nB='b'\u00a0 #\u00a0why", {"A": "ssh -p 2222", "B": "b"}),
+        ("A=a\\  # why\nB='a\u00a0# b'", {"A": "a ", "B": "a\u00a0# b"}),
+        ("PW=pa$$word\nA=$Abc$HOME\nB='$B'\nC=-e D=1", {"PW": "pa$$word", "A": "$Abc$HOME", "B": "$B", "C": "-e D=1"}),
         ("A=it's # why\nB=a\\\n b # gr\udcf6\udcdfe", {"A": "it's", "B": "a b"}),
     ],
 )
@@ -80,7 +83,11 @@ def test_our_own_file_may_have_export_and_comments(text: str, variables: dict[st
         ("export A=`secret`", [], "nothing is expanded"),
         ("export A=secret B=2", [], "several variables"),
         ("A=my #secret", ["my"], "quote the value"),
-        ("A=secret\u00a0# why", ["secret\u00a0# why"], "no-break space"),
+        ("A=my\u00a0#secret", ["my"], "quote the value"),
+        ("A=my\u00a0secret # why", ["my\u00a0secret"], "no-break space"),
+        ("PATH=$PATH:/secret", ["$PATH:/secret"], "nothing is expanded"),
+        ('PATH="/secret:${PATH}"', ["/secret:${PATH}"], "nothing is expanded"),
+        ("E=secret F=2", ["secret F=2"], "give each variable its own line"),
     ],
 )
 def test_a_doubtful_line_of_a_shell_is_named(line: str, values: list[str], mistake: str) -> None:
