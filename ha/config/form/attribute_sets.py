@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from ha.cib.language.option_sets import BOOTSTRAP_SET
-from ha.config.form.drafts import Draft, Item, Secret
+from ha.config.form.drafts import PAIR_REMEDY, Draft, Item, Secret
 from ha.config.form.fields import (
     TEXT,
     Attribute,
@@ -23,6 +23,7 @@ from ha.config.form.fields import (
     child,
     mapping_of,
 )
+from ha.config.form.mistakes import Mistake, mistyped_pair_name, quoted
 from ha.config.form.preserved import is_record
 from ha.lib.masking.names import is_secret_name
 from ha.runner.secrets import MAGIC
@@ -103,8 +104,15 @@ _PAIR = Kind(
 
 def pair_draft(name: str, item: Item) -> Draft:
     """Return the pair for `name: item`."""
+    if item.blank == "cut" and mistyped_pair_name(name):
+        item.complain("the key and its value are one text", PAIR_REMEDY)
+        return text_pair(name, "", item)
     if not isinstance(item.value, dict):
-        return text_pair(name, item.text(), item)
+        pair = text_pair(name, item.text(), item)
+        if item.dropped and is_secret_name(name):
+            text = "YAML leaves the first word out of this value"
+            pair.warnings.append(Mistake(item.place, text, f"quote text that begins with {quoted(item.dropped)}"))
+        return pair
     known = [key for key in _PAIR.keys if key != "name"]
     unknown = [node for key, node in item.value.items() if key not in known]
     # An unquoted password in braces is a mapping, and the message for an unknown key would print it.

@@ -9,8 +9,20 @@ from lxml import etree
 from msgspec import Struct, field
 
 from ha.cib.language.characters import unusual_character_note
-from ha.config.form.mistakes import MAX_MISTAKES, FormError, Mistake, Place, quoted, shortened, suggestion
+from ha.config.form.mistakes import (
+    MAX_MISTAKES,
+    FormError,
+    Mistake,
+    Place,
+    mistyped_pair_name,
+    quoted,
+    shortened,
+    suggestion,
+    without_value,
+)
 from ha.config.form.tree import Node
+
+PAIR_REMEDY = "write each pair as 'key: value', with a space after the colon"
 
 
 class Secret(Struct, frozen=True):
@@ -77,18 +89,33 @@ class Remarks(Struct):
     """What reading a file has found so far."""
 
     mistakes: list[Mistake] = field(default_factory=list)
-    blanks: dict[Place, None] = field(default_factory=dict)
-    """The keys and list items that have no value, where they mean nothing by themselves. Null counts as a value."""
+    blanks: dict[Place, str] = field(default_factory=dict)
+    """The keys and list items that have no value, where they mean nothing by themselves, each with its `Node.dropped`.
+
+    Null counts as a value.
+    """
+
+
+def _shown_keys(nodes: Mapping[str, Node]) -> Iterator[str]:
+    """Yield the keys for messages. In `{password=a,b}`, both `a` and the key `b` are parts of the password."""
+    follows_pair = False
+    for key, node in nodes.items():
+        if follows_pair and node.blank == "cut":
+            yield "..."
+        else:
+            follows_pair = node.value is None and bool(mistyped_pair_name(key))
+            yield without_value(key) if follows_pair else key
 
 
 class Item:
     """A value of the file with its place. Asking for the wrong shape records a mistake and returns an empty value."""
 
-    __slots__ = ("_remarks", "blank", "former_order", "place", "value")
+    __slots__ = ("_remarks", "blank", "dropped", "former_order", "place", "value")
 
     def __init__(self, node: Node, place: Place, remarks: Remarks) -> None:
         self.value = node.value
         self.blank = node.blank if node.value is None else None
+        self.dropped = node.dropped
         self.former_order = node.former_order
         self.place = place
         self._remarks = remarks
@@ -126,19 +153,20 @@ class Item:
         """
         if not isinstance(self.value, dict):
             if self.value is not None:
-                self.complain(f"expected 'key: value' pairs, found {self._found()}")
+                remedy = PAIR_REMEDY if isinstance(self.value, str) and mistyped_pair_name(self.value) else ""
+                self.complain(f"expected 'key: value' pairs, found {self._found()}", remedy)
             return {}
         prefix = f"{self.place.key}." if self.place.key else ""
         entries = {}
-        for key, node in self.value.items():
-            item = Item(node, Place(self.place.source, node.line, prefix + shortened(key)), self._remarks)
+        for (key, node), shown in zip(self.value.items(), _shown_keys(self.value), strict=True):
+            item = Item(node, Place(self.place.source, node.line, prefix + shortened(shown)), self._remarks)
             if known is not None and key not in known:
-                remedy = (misplaced or {}).get(key) or suggestion(key, known)
-                item.complain(f"unknown key {quoted(key)}{unusual_character_note(key)}", remedy)
+                remedy = PAIR_REMEDY if shown != key else (misplaced or {}).get(key) or suggestion(key, known)
+                item.complain(f"unknown key {quoted(shown)}{unusual_character_note(key)}", remedy)
             elif with_nulls or item.blank != "null":
                 entries[key] = item
                 if item.blank and not with_nulls:
-                    self._remarks.blanks[item.place] = None
+                    self._remarks.blanks[item.place] = item.dropped
         return entries
 
     def ordered_entries(self) -> dict[str, Item]:
@@ -169,7 +197,7 @@ class Item:
             Item(node, Place(self.place.source, node.line, f"{self.place.key}[{index}]"), self._remarks)
             for index, node in enumerate(self.value)
         ]
-        self._remarks.blanks.update(dict.fromkeys(each.place for each in items if each.blank == "empty"))
+        self._remarks.blanks.update({each.place: each.dropped for each in items if each.blank == "empty"})
         return [each for each in items if each.value is not None]
 
     def as_key(self) -> Item:
@@ -183,5 +211,5 @@ class Item:
 
     def _found(self) -> str:
         if isinstance(self.value, str):
-            return quoted(self.value) + unusual_character_note(self.value)
+            return quoted(without_value(self.value)) + unusual_character_note(self.value)
         return "a list" if isinstance(self.value, list) else "'key: value' pairs"

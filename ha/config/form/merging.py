@@ -128,7 +128,7 @@ def _merge(form: Form, cib: Element, catalog: Catalog | None, *, is_adding: bool
     warnings = [] if form.is_partial else list(_null_sections(form, old))
     warnings += settle_order(drafts["resources"], old) if "resources" in drafts else ()
     warnings += (warning for section in drafts.values() for each in section.walk() for warning in each.warnings)
-    warnings += _blank_values(remarks.blanks.keys() - {each.place for each in warnings})
+    warnings += _blank_values(remarks.blanks, {each.place for each in warnings})
 
     updater = Updater(old, drafts.values(), kept)
     built = {tag: updater.section(draft, old.find(tag)) for tag, draft in drafts.items()}
@@ -159,14 +159,17 @@ def _null_sections(form: Form, old: Element) -> Iterator[Mistake]:
             yield Mistake(Place(form.source, node.line, name), text)
 
 
-def _blank_values(places: Iterable[Place]) -> Iterator[Mistake]:
+def _blank_values(blanks: Mapping[Place, str], warned: Collection[Place]) -> Iterator[Mistake]:
     """Yield a warning for each key without a value, as a template leaves it for a variable that is not set.
 
     A section gets none: it is then empty, and the plan shows what that deletes.
     """
-    blank = sorted((each for each in places if each.key not in SECTIONS), key=lambda each: (each.line, each.key))
+    places = (each for each in blanks if each not in warned and each.key not in SECTIONS)
+    blank = sorted(places, key=lambda each: (not blanks[each], each.line, each.key))
     for place in blank[:MAX_MISTAKES]:
-        yield Mistake(place, "the value is missing, so nothing is set", "give one, or write null to leave it out")
+        sign = blanks[place]
+        remedy = f"quote text that begins with {quoted(sign)}" if sign else "give one, or write null to leave it out"
+        yield Mistake(place, "the value is missing, so nothing is set", remedy)
     if more := blank[MAX_MISTAKES:]:
         yield Mistake(Place(more[0].source, more[0].line), f"further missing values: {len(more)}")
 

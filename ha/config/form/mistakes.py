@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 
 from msgspec import Struct
@@ -15,6 +16,7 @@ from ha.lib.saved_text import ConfigError
 MAX_MISTAKES = 20
 """Reading a file stops after this many mistakes."""
 _SHOWN_CHARACTERS = 80
+_NAME_BEFORE_VALUE = re.compile(r"\s*+([^\s:=]++)(?:\s*+[:=]|\s)(?=\s*+\S)")
 
 
 class Place(Struct, frozen=True):
@@ -49,6 +51,18 @@ class FormError(ConfigError):
 
 def shortened(text: str) -> str:
     return text if len(text) <= _SHOWN_CHARACTERS else f"{text[:_SHOWN_CHARACTERS]}..."
+
+
+def mistyped_pair_name(text: str) -> str:
+    """Return the name in a pair that YAML takes as one text, such as `a:1`, `a=1` or `a 1`. Otherwise return ""."""
+    found = _NAME_BEFORE_VALUE.match(text)
+    return found[1] if found else ""
+
+
+def without_value(text: str) -> str:
+    """Return a mistyped pair without its value, which may be a password. Return any other text as it is."""
+    found = _NAME_BEFORE_VALUE.match(text)
+    return f"{found[0]}..." if found else text
 
 
 def quoted(text: str) -> str:

@@ -39,9 +39,12 @@ _MERGE_KEY = "<<"
 _NULL_WORDS = ("null", "Null", "NULL", "~")
 _NULL_TAG = "tag:yaml.org,2002:null"
 _TEXT_TAGS = {f"tag:yaml.org,2002:{name}" for name in ("str", "binary", "bool", "float", "int", "timestamp")}
+_ALIAS = re.compile(r"\*([^\s,\[\]{}]+)")
 _FOUND_TEXT = re.compile(r"""(, but found|(?<=escape character)) ['"](?!<[a-z ]+>').*""")
 """Matches where a message of the scanner quotes the file."""
 _UNKNOWN_TAG = "unknown YAML tag in column {}; quote text that begins with '!'"
+_SIGNS = frozenset("&*!|>@%`")
+"""Unquoted text cannot begin with these."""
 _COMMENTED_VALUE = re.compile(r"[ \t]+#\S")
 _COLON = re.compile(r"\s*:")
 _ENDS_A_WORD = "\0 \t\r\n\x85\u2028\u2029,[]{}"
@@ -93,6 +96,9 @@ def _syntax_mistake(error: MarkedYAMLError, text: str, source: str) -> Mistake:
     message = f"invalid YAML: {_FOUND_TEXT.sub('', problem) if isinstance(error, ScannerError) else problem}"
     if error.problem and error.context and error.context_mark is not None:
         message += f" ({error.context} that begins on line {error.context_mark.line + 1})"
+    start = (error.context_mark or mark).index
+    if isinstance(error, ScannerError) and (sign := text[start : start + 1]) in _SIGNS:
+        message += f"; quote text that begins with {quoted(sign)}"
     if re.search(r"::(\s|$)", lines[line - 1]):
         message += "; quote an address that ends with '::'"
     for number in range(max(line - 1, 1), line + 1):  # the parser may notice only in the next line
@@ -152,6 +158,7 @@ class _Composer:
         self._text = text
         self._source = source
         self._anchors: dict[str, _Anchored] = {}
+        self._aliased_names = set(_ALIAS.findall(text))
         self._values = self._characters = self._deepest = 0
         self._aliased_values = self._aliased_characters = 0
 
@@ -212,13 +219,22 @@ class _Composer:
             if event.tag == _NULL_TAG or (event.value in _NULL_WORDS and not event.style and event.tag is None):
                 return Node(None, line, "null")
             is_typed = event.value or event.style or event.tag in _TEXT_TAGS  # `!!word` has no value
-            return Node(storable_text(str(event.value), Place(self._source, line)) if is_typed else None, line)
+            value = storable_text(str(event.value), Place(self._source, line)) if is_typed else None
+            return Node(value, line, dropped=self._dropped(event))
         if isinstance(event, events.MappingStartEvent):
             return self._mapping(depth + 1, line)
         items = []
         while not isinstance(event := next(self._events), events.SequenceEndEvent):
             items.append(self._node(event, depth + 1))
         return Node(items, line)
+
+    def _dropped(self, scalar: Any) -> str:
+        """Return the sign of an anchor or a tag that has no use, and so may be the beginning of unquoted text."""
+        if scalar.style:
+            return ""
+        if scalar.anchor is not None and scalar.anchor not in self._aliased_names:
+            return "&"
+        return "!!" if scalar.tag is not None and scalar.tag not in _TEXT_TAGS else ""
 
     def _mapping(self, depth: int, line: int) -> Node:
         own: dict[str, Node] = {}

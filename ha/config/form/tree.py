@@ -28,6 +28,8 @@ class Node(Struct, frozen=True):
     """Why `value` is None, if it is."""
     former_order: tuple[str, ...] = ()
     """For a mapping with `<<`: its keys in the order in which releases up to 0.2.0 read them."""
+    dropped: str = ""
+    """`&` or `!!` if the text had a first word that YAML took as an unused anchor or an unknown tag."""
 
 
 class Form(Struct, frozen=True):

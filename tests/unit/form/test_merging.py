@@ -204,7 +204,7 @@ def test_adding_appends_and_refuses_an_id_that_exists():
         ("resource: {}", "resource: unknown key 'resource'; did you mean 'resources'?"),
         ("  r: {agnet: pg}", "resources.r.agnet: unknown key 'agnet'; did you mean 'agent'?"),
         ("  r: {params: {}}", "resources.r: missing key 'agent' or 'template'"),
-        ("options: a:\xa0b", "options: expected 'key: value' pairs, found 'a:\xa0b'; it contains U+00A0"),
+        ("options: a:\xa0b", "options: expected 'key: value' pairs, found 'a:...'; it contains U+00A0"),
         ("  r: pg", "resources.r: expected 'key: value' pairs, found 'pg'"),
         ("  r: {agent: 'ocf:'}", "resources.r.agent: invalid agent"),
         ("  r: {agent: pg, monitor: 5 secnds}", "resources.r.monitor: invalid duration '5 secnds'"),
