@@ -6,6 +6,8 @@ Neither Pacemaker nor a node of an earlier release can read that unit in the CIB
 
 from __future__ import annotations
 
+import re
+
 from ha.cib.language.meta_attributes import RESOURCE_META
 from ha.cib.language.options import BY_NAME, ClusterOptions
 from ha.cib.language.values import exact_milliseconds
@@ -15,6 +17,7 @@ DURATION_OPTIONS = frozenset(name for name, option in BY_NAME.items() if option.
 }
 _DURATION_META = frozenset(name for name, row in RESOURCE_META.items() if row.type.name in ("duration", "timeout"))
 _HOUR_MS = 3_600_000
+_PART = re.compile(r"([0-9]{1,9}(?:\.[0-9]{1,9})?) ?([a-z]+) ?")
 
 
 def without_days(text: str) -> str:
@@ -35,6 +38,19 @@ def stored_meta(name: str, value: str) -> str:
     return without_days(value) if name in _DURATION_META else value
 
 
-def days_remedy(text: str) -> str:
-    """Return the remedy for an invalid duration that is a number of days, or else ""."""
-    return f"write {without_days(text)}" if without_days(text) != text else ""
+def duration_remedy(text: str) -> str:
+    """Return the remedy for an invalid duration that has days, weeks or several units, as `1h30m` does, or else ""."""
+    if without_days(text) != text:
+        return f"write {without_days(text)}"
+    parts = [_part_ms(amount, unit) for amount, unit in _PART.findall(text)]
+    total_ms = sum(filter(None, parts))
+    if _PART.sub("", text) or None in parts or not total_ms:
+        return ""
+    units = {"h": _HOUR_MS, "min": 60_000, "s": 1000, "ms": 1}
+    return next(f"write {total_ms // size}{unit}" for unit, size in units.items() if total_ms % size == 0)
+
+
+def _part_ms(amount: str, unit: str) -> int | None:
+    if unit in ("w", "week", "weeks"):
+        return 7 * (_part_ms(amount, "d") or 0)
+    return exact_milliseconds(amount + unit, allow_days=True)

@@ -6,7 +6,7 @@ A key in the file names a primitive or a group. `clone:` or `promotable:` inside
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 
 from ha.cib.language.ids import derive_id
 from ha.cib.language.values import boolean
@@ -39,11 +39,14 @@ from ha.config.form.fields import (
 )
 from ha.config.form.meta_fields import OPERATION_META_FIELDS, RESOURCE_META_FIELDS, CheckField, PreflightField
 from ha.config.form.mistakes import Mistake, Place, quoted
-from ha.config.misplaced import ON_A_RESOURCE
+from ha.config.misplaced import outside_meta
+from ha.config.spelling import nearest
 
 FENCE_CLASS = "stonith"
 _AGENT_PARTS = ("class", "provider", "type")
 _WRAPPERS = ("clone", "promotable", "master")
+_MISSPELT_KEY = 0.7
+"""A key that is less similar to a known one is more likely a parameter: `state` is no misspelling of `template`."""
 
 
 def _split_agent(text: str) -> dict[str, str]:
@@ -207,7 +210,18 @@ def _read_member(name: str, item: Item) -> Draft:
 def _resource_entries(item: Item, known: list[str]) -> dict[str, Item]:
     """Return the entries of a resource. A key of another kind of resource is allowed if it is null."""
     nulls = set(item.value).difference(item.given_keys()) if isinstance(item.value, dict) else ()
-    return item.entries([*known, *(key for key in _ANY_KEY if key in nulls)], misplaced=ON_A_RESOURCE)
+    return item.entries([*known, *(key for key in _ANY_KEY if key in nulls)], misplaced=_misplaced(item, known))
+
+
+def _misplaced(item: Item, known: Collection[str]) -> dict[str, str]:
+    """Return the remedies for the keys of a resource that belong elsewhere, without the agent's metadata."""
+    remedies = {}
+    for key in (each for each in item.given_keys() if each not in known):
+        if remedy := outside_meta(key):
+            remedies[key] = remedy
+        elif "agent" in known and not nearest(key, known, _MISSPELT_KEY):
+            remedies[key] = f"move a parameter of the agent to `params`; the keys here are: {', '.join(known)}"
+    return remedies
 
 
 class _Inline(Field):
@@ -362,7 +376,9 @@ def export_resources(elements: Iterable[Element], usage: Usage) -> Data:
 
 
 def read_fence_device(name: str, item: Item) -> Draft:
-    draft = _named(_PRIMITIVE.read(item), name)
+    count = item.mistake_count
+    entries = item.entries(_PRIMITIVE.keys, misplaced=_misplaced(item, _PRIMITIVE.keys))
+    draft = _named(_PRIMITIVE.read_entries(entries, item, check_needs=item.mistake_count == count), name)
     if "type" in draft.attributes and draft.attributes.setdefault("class", FENCE_CLASS) != FENCE_CLASS:
         item.complain(
             "a fence device needs a fence agent, such as fence_ipmilan; other agents belong under 'resources'"

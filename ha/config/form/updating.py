@@ -16,7 +16,7 @@ from ha.cib.language.characters import unusual_character_note
 from ha.cib.model.document import attributes_of
 from ha.cib.model.upgrade import FreeIds
 from ha.cib.schema.attribute_types import attribute_type
-from ha.config.days import days_remedy, stored_meta, stored_option
+from ha.config.days import duration_remedy, stored_meta, stored_option
 from ha.config.form.drafts import Draft
 from ha.config.form.fields import Element
 from ha.config.form.matching import SET_TAGS, is_unexported, match, meaning
@@ -104,7 +104,7 @@ class Updater:
         else:
             noun, expected = _EXPECTED[allowed.name or name]
             text = f"invalid {noun} {quoted(value)}: expected {expected}{unusual_character_note(value)}"
-            remedy = days_remedy(value) if noun == "duration" else ""
+            remedy = duration_remedy(value) if noun == "duration" else ""
         self.mistakes.append(Mistake(draft.places.get(name, draft.place), text, remedy))
 
     def _add_children(

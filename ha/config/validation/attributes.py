@@ -25,7 +25,7 @@ from ha.cib.language.value_types import DURATION
 from ha.config import misplaced
 from ha.config.agents import Catalog
 from ha.config.cluster_options import KNOWN_NAMES
-from ha.config.days import days_remedy
+from ha.config.days import duration_remedy
 from ha.config.spelling import VERY_SIMILAR, nearest
 from ha.config.validation.finding import Finding, Kind, Severity
 from ha.config.validation.tree import RESOURCE_TAGS, Pair, Tree, label
@@ -55,7 +55,8 @@ def option_findings(tree: Tree) -> Iterator[Finding]:
             if pair.name in KNOWN_NAMES or is_acceptance(pair.name) or tree.is_used_elsewhere(pair):
                 continue
             if not any(fnmatchcase(pair.name, pattern) for pattern in OPTIONS_OF_AGENTS):
-                yield _unknown("option", section, pair, f"unknown cluster option {pair.name!r}", KNOWN_NAMES)
+                text = f"unknown cluster option {pair.name!r}"
+                yield _unknown("option", section, pair, text, KNOWN_NAMES, misplaced.in_options(pair.name))
 
 
 def meta_findings(tree: Tree, catalog: Catalog) -> Iterator[Finding]:
@@ -65,7 +66,16 @@ def meta_findings(tree: Tree, catalog: Catalog) -> Iterator[Finding]:
         for pair in tree.pairs(holder, META):
             if pair.name in known or tree.is_used_elsewhere(pair) or _agent_reads(pair.name, holder, tree, catalog):
                 continue
-            yield _unknown("meta", holder, pair, f"{place_of(holder)}: unknown meta attribute {pair.name!r}", known)
+            text = f"{place_of(holder)}: unknown meta attribute {pair.name!r}"
+            yield _unknown("meta", holder, pair, text, known, _move_from_meta(pair.name, holder, tree, catalog))
+
+
+def _move_from_meta(name: str, holder: Element, tree: Tree, catalog: Catalog) -> str:
+    """Return the remedy for an unknown meta attribute that is a parameter or a cluster option, or else ""."""
+    agent = tree.agent_of(holder)
+    if agent is not None and any(each.name == name for each in catalog.known_metadata(agent).parameters):
+        return misplaced.move_to_params(name)
+    return misplaced.outside_options_or_devices(name)
 
 
 def value_findings(tree: Tree) -> Iterator[Finding]:
@@ -98,7 +108,7 @@ def _invalid(invalid: InvalidValue, words: Collection[str]) -> Finding:
     suggestion = nearest(invalid.value, words)
     finding = Finding("error", "value", invalid.element, invalid.name, str(invalid), suggestion, value=invalid.value)
     if DURATION.expected in invalid.expected:
-        finding = replace(finding, remedy=days_remedy(invalid.value))
+        finding = replace(finding, remedy=duration_remedy(invalid.value))
     return replace(finding, severity="warning") if _is_valid_in_pacemaker(invalid) else finding
 
 
@@ -107,10 +117,13 @@ def _is_valid_in_pacemaker(invalid: InvalidValue) -> bool:
     return invalid.tag == "expression"
 
 
-def _unknown(kind: Kind, holder: Element, pair: Pair, text: str, known: Collection[str]) -> Finding:
+def _unknown(kind: Kind, holder: Element, pair: Pair, text: str, known: Collection[str], move: str) -> Finding:
+    """Return the finding for an unknown name. `move` is the remedy if the name is known in another place."""
     if remedy := _MISPLACED.get(holder.tag, {}).get(pair.name):
         return Finding("warning", kind, label(holder), pair.name, text, source_id=pair.id, remedy=remedy)
     is_typo = bool(nearest(pair.name, known, VERY_SIMILAR))
+    if move and not is_typo:
+        return Finding("warning", kind, label(holder), pair.name, text, source_id=pair.id, remedy=move)
     suggestion = nearest(pair.name, known)
     remedy = "the cluster ignores it: remove it, unless another program reads it"
     severity: Severity = "error" if is_typo else "warning"

@@ -10,6 +10,7 @@ from ha.cib.language.device_parameters import DEVICE
 from ha.cib.language.element import Element
 from ha.cib.language.value_types import FENCE_ACTIONS, FENCE_DEVICE
 from ha.config.agents import Agent, AgentError, Catalog, Metadata, Parameter
+from ha.config.misplaced import outside_meta
 from ha.config.remote_nodes import REMOTE
 from ha.config.spelling import VERY_SIMILAR, nearest
 from ha.config.validation.finding import Finding, Severity
@@ -100,7 +101,7 @@ def _unknown_parameters(tree: Tree, primitive: Element, agent: Agent, metadata: 
 
 def _unknown_parameter(resource: str, pair: Pair, agent: Agent, metadata: Metadata, current: set[str]) -> Finding:
     severity: Severity = "warning"
-    suggestion = ""
+    suggestion = remedy = ""
     if pair.name in EVERY_AGENT or pair.name in metadata.undeclared_parameters:
         text = f"the metadata of {agent} does not list the parameter {pair.name!r}; it is passed on unchecked"
     else:
@@ -111,9 +112,11 @@ def _unknown_parameter(resource: str, pair: Pair, agent: Agent, metadata: Metada
         is_outlet = agent.agent_class == "stonith" and pair.name in PORT
         if not is_outlet and (suggestion or not (is_cluster_parameter or _is_plugin(agent))):
             severity = "error"
-    return Finding(
-        severity, "parameter", resource, pair.name, f"resource {resource}: {text}", suggestion, source_id=pair.id
-    )
+        if not is_cluster_parameter and not nearest(pair.name, current, VERY_SIMILAR):
+            remedy = outside_meta(pair.name)
+            suggestion = "" if remedy else suggestion
+    text = f"resource {resource}: {text}"
+    return Finding(severity, "parameter", resource, pair.name, text, suggestion, source_id=pair.id, remedy=remedy)
 
 
 def needed_parameters(agent: Agent, metadata: Metadata) -> list[Parameter]:
