@@ -47,6 +47,7 @@ from ha.config.form.reading import read_form
 from ha.config.form.tree import Form
 from ha.config.validation.earlier_releases import as_in_a_file
 from ha.config.validation.finding import Finding
+from ha.config.validation.operations import omitted_monitors
 from ha.config.validation.validator import validate
 from ha.ipc.client import listens
 from ha.lib.masking import MASK
@@ -149,6 +150,7 @@ def merge_form(
         of_marks = doubtful_marks(merged.configuration) if is_initial else []
         of_marks += [] if is_initial or offline else keep_marks(configuration_of(cib), merged.configuration)
         findings = validate(merged.configuration, catalog, cib.find("configuration"), nodes=nodes, offline=offline)
+        findings += omitted_monitors(merged.configuration, cib.find("configuration"))
     is_whole_export = is_initial and all(name in form.sections for name in EXPORTED_SECTIONS)
     findings = [as_in_a_file(each, is_whole_export=is_whole_export) for each in findings]
     if form.is_remote and not for_writing:

@@ -14,10 +14,10 @@ from ha.cib.language.element import Element, children
 from ha.cib.language.node_names import node_key
 from ha.cib.language.options import ClusterOptions
 from ha.cib.language.scores import INFINITY, MINUS_INFINITY
-from ha.cib.language.values import interval_ms
 from ha.cib.model import unique_clones
 from ha.cib.model.pacemaker_syntax import guard
 from ha.client.problems import Problem, warning
+from ha.config.validation.operations import has_recurring_monitor, unmonitored_text
 from ha.config.without_effect import CIB_ATTRIBUTES
 from ha.pe.core.status.failcounts import base_name
 from ha.pe.model.cluster import Cluster, Resource
@@ -58,14 +58,10 @@ def _differences_from_pacemaker(root: Element) -> Iterator[Problem]:
 
 
 def _unmonitored(services: dict[str, Resource]) -> Iterator[Problem]:
-    names = [name for name, resource in services.items() if not _is_monitored(resource)]
+    names = [name for name, resource in services.items() if not has_recurring_monitor(resource.operations)]
     if names:
-        text = f"no recurring monitor operation: {', '.join(names)}. Failures are not detected"
+        text = unmonitored_text(", ".join(names))
         yield warning("no-monitor", (), text, "give each a monitor: `monitor: 10s` in `ha config edit`", among=names)
-
-
-def _is_monitored(resource: Resource) -> bool:
-    return any(op.get("name") == "monitor" and interval_ms(op.get("interval")) > 0 for op in resource.operations)
 
 
 def _options_by_rule(cluster: Cluster) -> Iterator[Problem]:
