@@ -51,9 +51,37 @@ def test_the_error_gives_the_place_and_the_remedy(file, params, message):
     assert message in output and "Zq" not in output
 
 
-def test_a_password_that_looks_like_a_standard_tag_is_not_silently_empty(file):
-    output = apply(file, f"{RESOURCE}    params:\n      password: !!Zq\n")
-    assert "params.password: the value is missing" in output and "Zq" not in output
+@pytest.mark.parametrize(
+    ("password", "code", "sign"),
+    [("&Zq", 0, "&"), ("!!Zq", 0, "!!"), ("&Zq Zq", 0, "&"), ("@Zq", 65, "@"), ("%Zq", 65, "%"), ("`Zq", 65, "`")],
+)
+def test_a_password_that_yaml_takes_as_syntax_gets_the_advice_to_quote_it(file, password, code, sign):
+    output = apply(file, f"{RESOURCE}    params:\n      password: {password}\n", code)
+    assert f"quote text that begins with '{sign}'" in output and "Zq" not in output
+    assert "quote" not in apply(file, f"{RESOURCE}    params:\n      password: '{password}'\n")
+    assert value_of(file, "password") == password
+
+
+def test_an_anchor_that_is_used_is_no_mistake(file):
+    assert "quote" not in apply(file, f"{RESOURCE}    params: {{password: &pw Zq, token: *pw}}\n")
+
+
+@pytest.mark.parametrize(
+    "lines",
+    [
+        "params: {password:Zq}",
+        "params: {state: a, pasword=Zq}",
+        "params: {password Zq}",
+        "params: {pasword=Zq,Zq2}",
+        "params: ip=192.0.2.1 password=Zq",
+        "params: [password=Zq]",
+        "params:\n      password:Zq",
+        "monitor: {password=Zq,Zq2}",
+    ],
+)
+def test_a_mistyped_pair_is_shown_without_its_value(file, lines):
+    output = apply(file, f"{RESOURCE}    {lines}\n", 65)
+    assert "with a space after the colon" in output and "Zq" not in output
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-be"])
@@ -111,8 +139,19 @@ def test_days_that_the_cib_has_already_stay_until_they_are_changed(file):
     assert value_of(file, "resource-drill-interval") == "1d"
 
 
-def test_an_operation_in_days_is_refused_with_its_hours(file):
-    assert apply(file, f"{RESOURCE}    monitor: 2d\n", 65).endswith("write 48h\n")
+@pytest.mark.parametrize(
+    ("line", "code", "values"),
+    [
+        ("monitor: 2d", 65, ["48h"]),
+        ("monitor: 1m 30s", 65, ["90s"]),
+        ("meta: {failure-timeout: 1h30m}", 78, ["90min"]),
+        ("meta: {failure-timeout: 1w}", 78, ["168h"]),
+        ("meta: {failure-timeout: 1h30}", 78, []),
+        ("meta: {failure-timeout: 1month2d}", 78, []),
+    ],
+)
+def test_a_duration_in_other_units_is_refused_with_the_value_to_write(file, line, code, values):
+    assert re.findall(r"write (\S+)", apply(file, f"{RESOURCE}    {line}\n", code)) == values
 
 
 def test_an_option_beyond_its_limit_gets_a_warning(file):
@@ -133,6 +172,10 @@ def test_a_period_that_looks_like_months_says_what_it_is_taken_for(file):
         ("meta: {kill-if-stop-fails: 1}", 0, "operations: {stop: {meta: {kill-if-stop-fails: VALUE}}}"),
         ("monitor: {failure-timeout: 2}", 65, "meta: {failure-timeout: VALUE}"),
         ("monitor: {meta: {migration-threshold: 2}}", 0, "meta: {migration-threshold: VALUE}"),
+        ("migration-threshold: 2", 65, "meta: {migration-threshold: VALUE}"),
+        ("params: {migration-threshold: 2}", 0, "meta: {migration-threshold: VALUE}"),
+        ("params: {interval: 2}", 0, "monitor: {interval: VALUE}"),
+        ("meta: {state: /a}", 0, "params: {state: VALUE}"),
     ],
 )
 def test_a_misplaced_attribute_gets_an_example_that_works(file, lines, code, example):
@@ -140,6 +183,48 @@ def test_a_misplaced_attribute_gets_an_example_that_works(file, lines, code, exa
     assert re.findall("it belongs to .*, as in `(.*?)`", output) == [example]
     assert "did you mean" not in output
     assert "unknown" not in apply(file, f"{RESOURCE}    {example.replace('VALUE', '1')}\n")
+
+
+DEVICE = "fencing: {devices: {f: {agent: fence_playground, %s}}}"
+
+
+@pytest.mark.parametrize(
+    ("text", "code", "remedy"),
+    [
+        ("options: {resource-stickiness: 100}", 0, "`defaults: {resource: {resource-stickiness: VALUE}}`"),
+        ("options: {on-fail: block}", 0, "`defaults: {operation: {on-fail: VALUE}}`"),
+        ("defaults: {resource: {no-quorum-policy: stop}}", 0, "`options: {no-quorum-policy: VALUE}`"),
+        (DEVICE % "meta: {pcmk_host_map: 'n1:1'}", 0, "`params: {pcmk_host_map: VALUE}`"),
+        (DEVICE % "pcmk_host_map: 'n1:1'", 65, "`params: {pcmk_host_map: VALUE}`"),
+        (f"{RESOURCE}    state: /a", 65, "move a parameter of the agent to `params`"),
+    ],
+)
+def test_an_attribute_of_another_section_is_sent_there(file, text, code, remedy):
+    output = apply(file, text, code)
+    assert remedy in output and "did you mean" not in output
+
+
+def test_a_near_miss_is_still_taken_as_one(file):
+    assert "did you mean 'maintenance-mode'?" in apply(file, "options: {maintenance: true}")
+    assert "did you mean 'params'?" in apply(file, f"{RESOURCE}    parameters: {{state: /a}}", 65)
+
+
+def test_operations_without_a_monitor_get_a_warning_unless_that_is_meant_or_old(file):
+    warning = "c.yaml:2: resources.x: no recurring monitor operation: x. Failures are not detected"
+    only_start = f"{RESOURCE}    operations: {{start: {{timeout: 2min}}}}\n"
+    assert warning in apply(file, only_start)
+    assert "no recurring" not in apply(file, only_start.replace("2min", "3min"))
+    assert "no recurring" not in apply(file, f"{only_start}    monitor: 10s\n")
+    assert warning in apply(file, only_start)
+    apply(file, RESOURCE)
+    assert warning in apply(file, f"{RESOURCE}    operations: []\n")
+    apply(file, RESOURCE)
+    assert "no recurring" not in apply(file, f"{only_start}    monitor: false\n")
+
+
+def test_a_fence_device_needs_no_monitor_and_a_template_may_have_it(file):
+    template = f"{RESOURCE}    is-template: true\n  y: {{template: x, operations: {{start: {{timeout: 2min}}}}}}\n"
+    assert "no recurring" not in apply(file, template + DEVICE % "operations: {start: {timeout: 2min}}")
 
 
 def test_a_misplaced_default_is_sent_to_the_other_defaults(file):
