@@ -3,8 +3,8 @@
 
 A recovery begins with the loss of a node, the failure of a resource, or the return of a cluster that went down as a
 whole. It is done when the DC becomes idle. The DC then logs which of the affected resources do not run: those of the
-lost nodes, those that failed, and those that it stopped meanwhile. While any of them is down the recovery is stalled,
-and its end is logged again when that changes.
+lost nodes, those that failed, and those that it stopped or started meanwhile. While any of them is down the recovery
+is stalled, and its end is logged again when that changes.
 """
 
 from __future__ import annotations
@@ -47,6 +47,8 @@ class Timeline:
         self._doubt_ms: int | None = None
         self._affected: dict[str, bool] = {}
         """The resources that have to run again, each with whether it has to be promoted."""
+        self._held_when_fenced: dict[str, dict[str, bool]] = {}
+        """The same for each member that was fenced, as by hand, before its loss begins a recovery."""
         self._down: list[str] = []
         """The affected resources that did not run when the DC last became idle."""
         self._survived_in: ViewId | None = None
@@ -62,6 +64,8 @@ class Timeline:
 
     def on_nodes_lost(self, lost: list[str], view: View) -> None:
         self._begin()
+        for node in lost:
+            self._affect_all(self._held_when_fenced.pop(node, {}))
         evidence = "; ".join(view.evidence[node] for node in lost if node in view.evidence)
         detail = f"lost {', '.join(lost)}" + (f" ({evidence})" if evidence else "")
         at_ms = self._context.unix_ms() if self._doubt_ms is None else self._doubt_ms
@@ -84,7 +88,7 @@ class Timeline:
         """Begin the recovery of all that ran on the `stored` nodes when the cluster went down."""
         self._begin()
         for record in stored:
-            self._affect_held(record)
+            self._affect_all(_held(record))
         members = self._membership.members
         detail = f"the cluster went down without a shutdown, and has started again on {', '.join(members)}"
         self._add("loss-seen", detail, log_events.RecoveryClusterRestarted(started_ms, members))
@@ -96,16 +100,17 @@ class Timeline:
 
     def on_status(self, nodes: Mapping[str, NodeRecord], fenced: str = "") -> None:
         """Remember what ran outside the view, and on a node that was `fenced`, before that history is dropped."""
+        if fenced in self._membership.members and fenced in nodes:
+            self._held_when_fenced.setdefault(fenced, _held(nodes[fenced]))
         if self._recovery is Recovery.NONE:
             return
         running = {*self._membership.members, *(name for name, record in nodes.items() if record.is_remote)}
         for node in sorted(nodes.keys() - (running - {fenced})):
-            self._affect_held(nodes[node])
+            self._affect_all(_held(nodes[node]))
 
-    def _affect_held(self, node: NodeRecord) -> None:
-        for name, record in node.resources.items():
-            if is_held(record.operations.values()):
-                self._affect(name, promoted=is_promoted(record.operations.values()))
+    def _affect_all(self, resources: Mapping[str, bool]) -> None:
+        for name, promoted in resources.items():
+            self._affect(name, promoted=promoted)
 
     def _affect(self, resource_id: str, *, promoted: bool) -> None:
         self._affected[resource_id] = promoted or self._affected.get(resource_id, False)
@@ -117,6 +122,7 @@ class Timeline:
     # The phases ------------------------------------------------------------------------------------------------------
 
     def on_view(self, view: View) -> None:
+        self._held_when_fenced = {node: held for node, held in self._held_when_fenced.items() if node in view.names()}
         if self._recovery is Recovery.RUNNING:
             detail = f"view {view.id.instance}: {', '.join(view.names())}" + ("" if view.quorate else " (no quorum)")
             event = log_events.RecoveryView(self._context.unix_ms(), view.id.instance, tuple(view.names()))
@@ -154,6 +160,7 @@ class Timeline:
         if self._recovery is Recovery.RUNNING and request.task in ("stop", "demote"):
             self._affect(name, promoted=request.task == "demote")
         elif self._is_recovering(request):
+            self._affect(name, promoted=request.task == "promote")
             event = log_events.RecoveryStartSent(self._context.unix_ms(), name, request.node)
             self._add("start-ordered", f"{request.task} {name} on {request.node}", event)
 
@@ -193,6 +200,12 @@ class Timeline:
         self._context.log("notice", log_events.RECOVERY_PREFIX + detail, event)
         if what in ("loss-seen", "done"):
             self.milestones += 1
+
+
+def _held(node: NodeRecord) -> dict[str, bool]:
+    """Return the resources that run on the node, each with whether it is promoted."""
+    histories = {name: record.operations.values() for name, record in node.resources.items()}
+    return {name: is_promoted(operations) for name, operations in histories.items() if is_held(operations)}
 
 
 def _not_running(wanted: Mapping[str, bool], members: Collection[NodeRecord]) -> list[str]:
