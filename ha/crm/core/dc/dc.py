@@ -276,6 +276,7 @@ class Dc:
             self.follower.load_configuration(configuration)
             self.alerts.load(configuration)
             self.wanted_links.load(root)
+            self.restarts.on_configuration(configuration)
             self.restarts.keep_only(self._member.configuration.current.has)
             self.on_configuration_change()
         if root.tag == "cib":

@@ -51,8 +51,8 @@ class ResourceRequests:
                     migrating.add(name)
                     continue
                 cleared += 1
-                self._restarts.clear(name, node)
                 self._clear(node, name, member, is_container=name in containers)
+        self._restarts.clear(request.resource_id, selected or "")
         operation = request.operation if request.only_failed else ""
         for name in self._counted_names(request):
             self._fail_counts.clear(name, request.node, operation, request.interval_ms)

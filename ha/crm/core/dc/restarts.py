@@ -5,15 +5,18 @@ The status holds only the latest start of a resource, and fail counts miss resta
 counts them from the results that it receives. A new DC counts from zero.
 
 * A restart is a start on a node where the resource has failed since its last start, or was stopped just before.
+* An operator's move, restart or standby excuses the next start of every resource, unless a failure precedes it. The
+  DC does not know which resources an order concerns, so it may find a loop one restart later.
 * A resource is reported from its third restart in a series, until it has been quiet for twice the longest recent gap
   between its restarts. A loop with the period of cluster-recheck-interval stays reported between two rechecks.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from itertools import pairwise
 
+from lxml import etree
 from msgspec import Struct
 
 from ha.crm.model.history import counts_as_failure
@@ -41,6 +44,8 @@ class Series(Struct):
     latest: tuple[Instant, ...] = ()
     """The last MIN_RESTARTS of them."""
     stopped: Instant | None = None
+    is_excused: bool = False
+    """An operator has given an order since the last start."""
     failed_operation: str = ""
     """The operation that has failed since the last start."""
     cause: str = ""
@@ -57,6 +62,15 @@ class Restarts:
     def __init__(self) -> None:
         self._series: dict[tuple[str, str], Series] = {}
         self._swept: Instant | None = None
+        self._orders: list[bytes] = []
+
+    def on_configuration(self, configuration: etree._Element) -> None:
+        """Excuse the next start of every resource if the operators' orders have changed."""
+        orders = [etree.tostring(each, with_tail=False) for each in _orders(configuration)]
+        if orders != self._orders:
+            self._orders = orders
+            for series in self._series.values():
+                series.is_excused = True
 
     def on_result(self, node: str, result: OperationResult, now: Instant, recheck_interval_ms: int) -> None:
         """Take a result into account. Pass each result once."""
@@ -69,9 +83,10 @@ class Restarts:
         series.expires = now + max_gap_ms
         if result.operation == "start":
             began = now - result.exec_ms - result.queue_ms
-            if series.failed_operation or (series.stopped is not None and began - series.stopped <= STOP_TO_START_MS):
+            follows_stop = series.stopped is not None and began - series.stopped <= STOP_TO_START_MS
+            if series.failed_operation or (follows_stop and not series.is_excused):
                 _count_restart(series, now, max_gap_ms)
-            series.stopped, series.failed_operation = None, ""
+            series.stopped, series.failed_operation, series.is_excused = None, "", False
         elif result.operation == "stop":
             series.stopped = now
         if failed:
@@ -93,8 +108,10 @@ class Restarts:
         return tuple(sorted(found, key=lambda loop: (-loop.restarts, loop.resource_id, loop.node))[:MAX_REPORTED])
 
     def clear(self, resource_id: str, node: str) -> None:
-        """Count from zero after an operator's cleanup of this resource on this node."""
-        self._series.pop((resource_id, node), None)
+        """Count from zero after an operator's cleanup of this resource on this node. "" stands for all of either."""
+        for name, place in list(self._series):
+            if resource_id in ("", name, name.partition(":")[0]) and node in ("", place):
+                del self._series[name, place]
 
     def keep_only(self, is_configured: Callable[[str], bool]) -> None:
         """Forget the resources that were deleted, so that a new one of the same name counts from zero."""
@@ -104,6 +121,14 @@ class Restarts:
         if self._swept is None or now - self._swept >= SWEEP_INTERVAL_MS:
             self._swept = now
             self._series = {key: series for key, series in self._series.items() if series.expires >= now}
+
+
+def _orders(configuration: etree._Element) -> Iterator[etree._Element]:
+    """Yield the elements by which operators stop, start and move resources."""
+    yield from configuration.iterfind("resources//nvpair[@name='target-role']")
+    yield from configuration.iterfind("nodes//nvpair[@name='standby']")
+    locations = configuration.iterfind("constraints/rsc_location")
+    yield from (each for each in locations if each.get("id", "").startswith("cli-"))
 
 
 def _count_restart(series: Series, now: Instant, max_gap_ms: int) -> None:
