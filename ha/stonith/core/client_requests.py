@@ -96,7 +96,7 @@ class ClientRequests:
             request_id=request_id,
             enabled=options.enabled,
             nodes=node_fencing(self._registry, self._log, nodes),
-            drills=[drill for _, drill in sorted(self._device_tests.known.items())],
+            drills=self._device_tests.current_results(),
             findings=list(findings(self._registry, self._device_tests, self._cluster, nodes, unix_s)),
             drill_interval_ms=options.drill_interval_ms,
             disarmed_until_s=options.disarmed_until_s if options.disarmed_at(unix_s) else 0,

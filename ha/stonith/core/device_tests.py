@@ -469,6 +469,11 @@ class DeviceTests:
         drill = self.known.get((device.id, node))
         return drill.seen_on if drill is not None and drill.definition == definition(device) else ()
 
+    def current_results(self) -> list[DeviceDrill]:
+        """Return the latest results by device and node, without those of a device's former definitions."""
+        digests = {name: definition(device) for name, device in self._registry.configuration.devices.items()}
+        return [drill for _, drill in sorted(self.known.items()) if drill.definition == digests.get(drill.device)]
+
     def own_results(self) -> list[DrillReport]:
         """Return this node's latest results, to be sent to a stonithd that has just started."""
         return [DrillReport(drill=drill) for (_, node), drill in self.known.items() if node == self._node]

@@ -9,7 +9,6 @@ from ha.stonith.core.cluster import Cluster
 from ha.stonith.core.device_tests import DeviceTests
 from ha.stonith.core.history import FenceLog
 from ha.stonith.core.registry import Registry
-from ha.stonith.model.device_test import definition
 from ha.stonith.model.plan import fencing_ends_machine, make_plan, sbd_devices_for
 from ha.stonith.model.sbd import remedy, sbd_devices
 from ha.stonith.model.watchdog_reliance import NEEDS_QUORUM, why_no_peer_relies
@@ -68,8 +67,9 @@ def findings(
             yield Finding(f"{node} does not fence itself, though stonith-watchdog-timeout is set",
                           f"watchdog_device and watchdog_timeout_ms in apphbd.cf on {node}; its log says what is amiss",
                           node=node, device=registry.configuration.watchdog.id)  # fmt: skip
+    results = device_tests.current_results()
     for device_id in registry.configuration.devices:
-        yield from _device_findings(registry, device_tests, members, device_id, unix_s)
+        yield from _device_findings(registry, results, members, device_id, unix_s)
 
 
 def _node_findings(registry: Registry, node: str, members: tuple[str, ...], unused: str) -> Iterator[Finding]:
@@ -129,17 +129,12 @@ def _sbd_findings(registry: Registry, node: str) -> Iterator[Finding]:
 
 
 def _device_findings(
-    registry: Registry, device_tests: DeviceTests, members: tuple[str, ...], device_id: str, unix_s: int
+    registry: Registry, results: list[DeviceDrill], members: tuple[str, ...], device_id: str, unix_s: int
 ) -> Iterator[Finding]:
     """Yield the failed, missing and overdue tests of one device in its current definition."""
     options = registry.configuration.options
     device = registry.configuration.devices[device_id]
-    digest = definition(device)
-    known = [
-        drill
-        for (name, node), drill in sorted(device_tests.known.items())
-        if name == device_id and drill.definition == digest and device.may_run_on(node)
-    ]
+    known = [drill for drill in results if drill.device == device_id and device.may_run_on(drill.node)]
     for drill in known:
         yield from _failures(drill)
     if not options.enabled:

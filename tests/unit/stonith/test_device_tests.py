@@ -84,10 +84,19 @@ def test_a_changed_device_loses_its_results_and_is_tested_again() -> None:
     assert whats(world) == []
     world.configure(primitive("power", pcmk_host_list="n1 n2 n3", ip="10.0.0.2"))
     assert whats(world) == ["power was not tried yet from n1, n2, n3"]
+    assert status(world).drills == []
     world.advance(90_000)
     assert whats(world) == []
     world.configure("")
     assert status(world).drills == []
+
+
+def test_a_corrected_device_is_no_longer_shown_as_failed() -> None:
+    world = World(POWER, behave=lambda node, request: FAILS)
+    world.advance(90_000)
+    assert [drill.ok for drill in status(world).drills] == [False, False, False]
+    world.configure(primitive("power", pcmk_host_list="n1 n2 n3", password="right"))
+    assert (whats(world), status(world).drills) == (["power was not tried yet from n1, n2, n3"], [])
 
 
 def test_a_wrong_password_is_reported_with_a_remedy_and_skips_further_checks() -> None:
