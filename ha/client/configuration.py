@@ -258,7 +258,10 @@ def apply(root: Root, plan: Plan, *, timeout_s: float = changes.DEFAULT_TIMEOUT_
                 root, [entry for entry in old if stored_secrets.stored_value(root, *entry[:2]) != entry[2]]
             )
         raise
-    for name in _retried(cib, plan.secrets):
+    retried = _retried(cib, plan.secrets)
+    changed = {resource for resource, _, value in old if value is not None}
+    warnings += tuple(map(failed_starts.drill_advice, sorted(failed_starts.fence_devices(cib, changed) - set(retried))))
+    for name in retried:
         try:
             failures.forget_primitive(root, name)
         except ClientError as error:

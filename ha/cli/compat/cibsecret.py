@@ -17,7 +17,7 @@ from lxml.etree import _Element as Element
 from ha.cli.render.result import add_version
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.plan.failed_starts import failed_starts, retry_advice
+from ha.client.plan.failed_starts import drill_advice, failed_starts, fence_devices, retry_advice
 from ha.client.secrets import stored as stored_secrets
 from ha.client.source.cib import open_cib, read_cib
 from ha.client.source.xml_input import parsed
@@ -102,8 +102,13 @@ class Command:
             value = getpass.getpass("Secret value: ").removeprefix("\ufeff").removesuffix("\r")
         is_stored = self._in_cib() == files.MAGIC  # otherwise the CIB changes, which repeats a failed start
         self._set_to(value)
-        if is_stored and failed_starts(self._cib(), [self.resource]):
+        if not is_stored:
+            return
+        cib = self._cib()
+        if failed_starts(cib, [self.resource]):
             print(f"WARNING: {retry_advice(self.resource)}")
+        elif fence_devices(cib, [self.resource]):
+            print(f"WARNING: {drill_advice(self.resource)}")
 
     def _set_to(self, value: str) -> None:
         current = self._in_cib()

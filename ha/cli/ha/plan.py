@@ -20,7 +20,7 @@ from ha.client import changes, configuration
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.plan import edits
-from ha.client.plan.failed_starts import failed_starts, retry_advice
+from ha.client.plan.failed_starts import drill_advice, failed_starts, fence_devices, retry_advice
 from ha.client.plan.model import Plan
 from ha.client.source.cib import read_cib
 from ha.client.source.durations import DurationError, parse_duration
@@ -188,8 +188,10 @@ def _store_secrets(root: Root, form: Form, dry_run: bool) -> None:
     json_answer.add_fields(changed=bool(differences) and not dry_run, secrets=differences)
     for each in differences:
         terminal.line(f"secret {each.name} {'would be' if dry_run else 'is'} stored on this node")
-    failed = failed_starts(changes.current_cib(root), {each.name.partition(" ")[0] for each in differences})
-    terminal.warn(*(f"{retry_advice(name)}, when all nodes have the secret" for name in failed))
+    cib, names = changes.current_cib(root), {each.name.partition(" ")[0] for each in differences}
+    failed = failed_starts(cib, names)
+    advice = [*map(retry_advice, failed), *map(drill_advice, sorted(fence_devices(cib, names) - failed.keys()))]
+    terminal.warn(*(f"{each}, when all nodes have the secret" for each in advice))
     if not differences:
         terminal.line("Nothing to change.")
 

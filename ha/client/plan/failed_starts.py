@@ -35,6 +35,17 @@ def retried_devices(cib: Element, secrets: Iterable[SecretSource]) -> list[str]:
     return [name for name, is_device in failed_starts(cib, {each.resource for each in secrets}).items() if is_device]
 
 
+def fence_devices(cib: Element, names: Collection[str]) -> set[str]:
+    """Return those of the primitives that the nodes know as fence devices."""
+    known = (configured_name(each.get("id", "")) for each in _histories(cib) if each.get("class") == FENCE_CLASS)
+    return set(known).intersection(names)
+
+
+def drill_advice(name: str) -> str:
+    """Return the sentence for a fence device whose earlier tests still count, although its secret has changed."""
+    return f"{name} is not tested with its new secret, and cannot fence if that is wrong; run: ha fencing drill {name}"
+
+
 def retry_advice(name: str) -> str:
     """Return the sentence for a resource that a new secret alone does not start."""
     return f"the start of {name} has failed, and a new secret does not repeat it; run: ha resource cleanup {name}"

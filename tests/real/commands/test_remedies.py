@@ -131,6 +131,16 @@ def test_a_corrected_secret_starts_a_fence_device_and_names_the_cleanup_of_a_res
     ha("resource", "cleanup", "app")
     assert nodes_of(ha, "app")
 
+    # Nothing tries the new secret of a device that runs.
+    drill = "run: ha fencing drill ipmi"
+    assert drill not in applied
+    secret.write_text("mistyped")
+    applied = ha("apply", "--merge", file)
+    assert drill in applied and "drill app" not in applied
+    secret.write_text("mistyped again")
+    assert drill in ha("apply", "--secrets-only", file)
+    assert drill in playground.run("n1", "cibsecret", "set", "ipmi", "password", "right").stdout
+
 
 def test_a_node_that_has_failed_its_tests_is_not_simply_brought_online(playground, ha):
     ha("resource", "create", "web", "ocf:own:Terse")
