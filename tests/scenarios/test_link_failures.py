@@ -202,3 +202,24 @@ def test_a_probe_that_fails_without_the_interface_bans_the_node_only_until_it_is
     assert site.settle() in ("n2", "n3")
     site.show("n1", PRESENT)
     site.assert_well()
+
+
+@pytest.mark.parametrize(
+    ("wrong", "right"), [("nic=ens18", "nic=eth1"), ("ip=192.0.3.100", "ip=192.0.2.100")], ids=["nic", "ip"]
+)
+def test_the_remedies_name_a_mistyped_parameter_and_its_correction_starts_the_address(monkeypatch, wrong, right):
+    site = Site(monkeypatch, [])
+    site.misbehave(Misbehaviour("fails", "vip", "start", rc=NOT_INSTALLED))
+    definition = "primitive vip ocf:heartbeat:IPaddr2 params {} meta requires-link=auto"
+    site.configure("n1", to_xml([definition.format(wrong)]))
+    assert site.settle() == ""
+    problems = judge(view_of(site.query("n2").xml.encode(), site.now_s()), Observations()).problems
+    command = f"ha resource set vip {wrong.partition('=')[0]}="
+    assert {each.code for each in problems if command in each.remedy} == {
+        "no-interface",
+        "operation-failed",
+        "failed-too-often",
+    }
+    site.behave()
+    site.configure("n1", to_xml([definition.format(right)]))
+    assert site.settle() in NODES

@@ -6,10 +6,20 @@ from __future__ import annotations
 import shlex
 from collections.abc import Collection, Iterator
 
-from ha.cib.language.required_links import LINK_FAILURE, REQUIRES_LINK, Link, State, link_in_words, read_link_failure
+from ha.cib.language.required_links import (
+    AUTO,
+    LINK_FAILURE,
+    REQUIRES_LINK,
+    Link,
+    State,
+    address_of,
+    link_in_words,
+    read_link_failure,
+)
 from ha.client.problems import Problem, not_checked, warning
 from ha.client.status.model import Finding
 from ha.config.name_lists import listed
+from ha.pe.core.configuration.operations import parameters
 from ha.pe.core.placement.required_links import link_on, needs_link_now
 from ha.pe.core.status.failcounts import history_name
 from ha.pe.model.cluster import Cluster, Node, Resource
@@ -48,7 +58,28 @@ def remedy_for_link(resource: Resource | None, nodes: Collection[Node]) -> str:
     if len(targets) < len(nodes):
         return ""
     places = listed(sorted(node.name for node in nodes))
-    return f"restore the link for {listed(sorted(set(targets)))} on {places}; the failure then ends by itself"
+    remedy = f"restore the link for {listed(sorted(set(targets)))} on {places}; the failure then ends by itself"
+    return f"{correction}; or {remedy}" if (correction := _correction(resource)) else remedy
+
+
+def _correction(part: Resource) -> str:
+    """Return the advice to correct nic or ip if no node has the link that requires-link=auto takes from it, or ""."""
+    if part.meta.get(REQUIRES_LINK, "").lower() != AUTO:
+        return ""
+    names = set()
+    for node in filter(is_there, part.cluster.nodes):
+        target, link = link_on(part, node)
+        if link is None:
+            continue
+        # The name of another interface shows that the node has been in the address's network.
+        if link.state is not State.MISSING or link.interface not in ("", target):
+            return ""
+        names.add("ip" if target == address_of(parameters(part, node)) else "nic")
+    if names == {"ip"}:
+        return f"no node is in that network, so correct the parameter ip: ha resource set {part.xml_id} ip=ADDRESS"
+    if names == {"nic"}:
+        return f"no node has that interface, so correct the parameter nic: ha resource set {part.xml_id} nic=NAME"
+    return ""
 
 
 def _doubts(cluster: Cluster) -> Iterator[tuple[Resource, Node, str, Link | None]]:
@@ -69,6 +100,8 @@ def _warning(node: Node, subject: str, parts: list[Resource], target: str, link:
     text, subjects = f"{link_in_words(target, link)} on {node.name}, so {consequence}", [node.name, subject]
     if link.state is State.MISSING:
         remedy = f"configure the network on {node.name}, or name the right interface in {REQUIRES_LINK}: ha config edit"
+        if correction := _correction(parts[0]):
+            remedy = f"{correction}; or configure the network on {node.name}"
         return warning("no-interface", subjects, text, remedy, among=names)
     if link.state is State.DISABLED:
         remedy = f"run on {node.name}: ip link set {shlex.quote(subject)} up"

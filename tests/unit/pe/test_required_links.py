@@ -252,6 +252,23 @@ def test_the_status_warns_of_an_address_without_an_interface_and_names_the_nodes
     assert (unchecked.code, unchecked.subjects) == ("carrier-unknown", ("n3",)) and "on n3," in unchecked.text
 
 
+@pytest.mark.parametrize(
+    ("reports", "parameters", "correction"),
+    [
+        (["ens18/missing/ens18"] * 3, {"nic": "ens18", "ip": "192.0.2.100"}, "ha resource set vip nic=NAME"),
+        (["/missing/192.0.3.100"] * 3, {"ip": "192.0.3.100"}, "ha resource set vip ip=ADDRESS"),
+        (["eth0/missing/192.0.2.100"] * 3, {"ip": "192.0.2.100"}, None),
+        (["missing", "missing", UP], {"nic": "eth0"}, None),
+        (["missing"] * 3, {"value": "eth0", "nic": "eth0"}, None),
+    ],
+    ids=["nic", "ip", "network-lost", "one-node-has-it", "not-auto"],
+)
+def test_the_status_names_the_parameter_if_no_node_has_its_link(reports, parameters, correction):
+    found = findings(reports, address("vip", **parameters))
+    assert {each.code for each in found} == {"no-interface"}
+    assert all((correction or "in requires-link") in each.remedy for each in found)
+
+
 def test_the_status_ignores_a_link_that_is_not_needed():
     assert findings((UP, "missing", ""), constraints=location("vip", "n2"), down=["n3"]) == []
     assert findings((DOWN, "", ""), primitive("vip", meta={"requires-link": "eth0", "target-role": "Stopped"})) == []
