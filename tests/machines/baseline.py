@@ -58,9 +58,6 @@ class Baseline:
         if self._section("configuration") != self._configuration:
             self._configure(self._configuration)
         self.cluster.settle()
-        # The parameters that several tests change and restore can add up to a loop.
-        if any(each["code"] == "restart-loop" for each in self.cluster.status(self._first.name)["problems"]):
-            self._first.run("crm_resource --cleanup && crm_resource --wait")
 
     def _configure(self, xml: str) -> None:
         self._first.run("cibadmin --replace --scope configuration --xml-pipe && crm_resource --wait", input=xml)

@@ -140,8 +140,8 @@ class Cluster:
         return json.loads(self[name].run("ha status --output-as json").stdout)
 
     def problems(self, name: str) -> list[str]:
-        """Return the texts of the problems in a node's status."""
-        return [each["text"] for each in self.status(name)["problems"]]
+        """Return the problems in a node's status, except that of restarts, which several tests can add up to."""
+        return [each["text"] for each in self.status(name)["problems"] if each["code"] != "restart-loop"]
 
     def await_nodes(self, online: list[str]) -> None:
         """Wait until each of these nodes reports a DC, and just these nodes as online."""
