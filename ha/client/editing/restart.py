@@ -11,7 +11,8 @@ from ha.client.editing.editor import Editor
 from ha.client.editing.values import META, Values, find_pair
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.pe.view import running_nodes
+from ha.config.name_lists import listed
+from ha.pe.view import instances, running_nodes
 
 
 def restart(
@@ -26,6 +27,7 @@ def restart(
     node = editor.node(node) if node else None
     where = f" on {node}" if node else ""
     is_instance = node is not None and editor.whole_resource(name).outermost.is_clone
+    members = _running_members(editor, name, node)
     with kept_stopped(editor, name, node, end):
         settle()
         stopped = editor.cib.read()  # parsed later, when the service is back
@@ -33,8 +35,15 @@ def restart(
         settle()
     if _runs(editor.reload(stopped), name, node):
         raise ClientError(Exit.ERROR, f"{name} did not stop{where}", f"see ha explain {name}")
-    if wait and not _runs(editor.reload(), name, node if is_instance else None):  # any other resource may have moved
+    if not wait:
+        return
+    place = node if is_instance else None  # any other resource may have moved
+    after = editor.reload()
+    if not _runs(after, name, place):
         raise ClientError(Exit.ERROR, f"{name} was stopped and does not run again{where}", f"see ha explain {name}")
+    if missing := listed(sorted(members - _running_members(after, name, place))):
+        text = f"{name} was stopped, and runs again{where} without {missing}"
+        raise ClientError(Exit.ERROR, text, f"see ha explain {name}")
 
 
 def kept_stopped(
@@ -57,6 +66,12 @@ def kept_stopped(
 def _runs(editor: Editor, name: str, node: str | None) -> bool:
     nodes = running_nodes(editor.resource(name))
     return bool(nodes) if node is None else node in nodes
+
+
+def _running_members(editor: Editor, name: str, node: str | None) -> set[str]:
+    """Return the resource's primitives that run on the node, or without one anywhere."""
+    parts = instances(editor.resource(name))
+    return {part.xml_id for part in parts if any(node in (None, each.name) for each in part.active)}
 
 
 @contextlib.contextmanager

@@ -34,6 +34,7 @@ start)
         ocf_exit_reason "[findif] failed"
         exit 6
     fi
+    [ ! -e "$HA_ROOT/run/$OCF_RESOURCE_INSTANCE.broken" ] || exit 1
     [ "$OCF_RESKEY_password" != wrong-one ] && touch "$state" ;;
 stop) rm -f "$state" ;;
 monitor) [ -e "$state" ] || exit 7; ocf_log warn "My data is out-of-date" ;;
@@ -106,6 +107,16 @@ def test_a_clone_without_a_promoted_instance_quotes_its_agent(playground, ha):
     explained, check = ha("explain", "db"), "crm_resource --resource db --force-check"
     assert reason in explained and check in explained
     assert "My data is out-of-date" in playground.run("n2", *check.split()).stdout
+
+
+def test_the_restart_of_a_group_fails_if_a_member_does_not_start_again(playground, ha):
+    ha("resource", "create", "first", "Dummy", "--group", "pair")
+    ha("resource", "create", "second", "ocf:own:Terse", "--group", "pair")
+    assert ha("resource", "restart", "pair") == "restarted pair"
+    for node in ("n1", "n2"):
+        playground.run(node, "sh", "-c", "touch $HA_ROOT/run/second.broken")
+    done = playground.run("n1", "ha", "resource", "restart", "pair", check=False)
+    assert done.returncode == 1 and "pair was stopped, and runs again without second" in done.stderr
 
 
 @pytest.mark.parametrize("is_saved", [False, True], ids=["file", "saved-plan"])
