@@ -36,6 +36,7 @@ from ha.client.plan.sole_copies import doubtful_marks, keep_marks
 from ha.client.secrets import stored as stored_secrets
 from ha.client.secrets.declared import declared_secrets
 from ha.client.secrets.masked_cib import merge_remote
+from ha.client.source.cluster_layer import node_addresses
 from ha.client.source.xml_input import read_stream
 from ha.config.agents import installed_catalog
 from ha.config.alert_addresses import address_fault
@@ -149,8 +150,11 @@ def merge_form(
         nodes = (*nodes, *skipped)
         of_marks = doubtful_marks(merged.configuration) if is_initial else []
         of_marks += [] if is_initial or offline else keep_marks(configuration_of(cib), merged.configuration)
-        findings = validate(merged.configuration, catalog, cib.find("configuration"), nodes=nodes, offline=offline)
-        findings += omitted_monitors(merged.configuration, cib.find("configuration"))
+        before, addresses = cib.find("configuration"), node_addresses(root)
+        findings = validate(
+            merged.configuration, catalog, before, nodes=nodes, offline=offline, node_addresses=addresses
+        )
+        findings += omitted_monitors(merged.configuration, before)
     is_whole_export = is_initial and all(name in form.sections for name in EXPORTED_SECTIONS)
     findings = [as_in_a_file(each, is_whole_export=is_whole_export) for each in findings]
     if form.is_remote and not for_writing:

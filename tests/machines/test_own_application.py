@@ -54,6 +54,8 @@ def test_from_the_readme_to_the_next_version_of_an_application():
         follow(cluster, [block for block in blocks(README) if block.target or block.file])
         assert "Welcome to nginx" in cluster.run("n3", "curl -s http://192.0.2.100/")
         check_missing_agent(cluster)
+        taken = cluster.run("n1", "sed s/192.0.2.100/192.0.2.1/ cluster.yaml >other.yaml && ha plan --file other.yaml")
+        assert "192.0.2.1 is the address of a cluster node" in taken
 
         follow(cluster, blocks_below(PAGE, "Install the application") + blocks_below(PAGE, "Add it to the cluster"))
         (first,) = cluster.hosts_of("shop.service")

@@ -18,6 +18,7 @@ from ha.client.check.resource_checks import ResourceChecks
 from ha.client.check.two_nodes import is_pair
 from ha.client.problems import Problem, error, problem, warning
 from ha.client.source.cib_choice import chosen_file
+from ha.client.source.cluster_layer import node_addresses
 from ha.client.source.member_reports import MemberReport, member_reports
 from ha.config.agents import Catalog
 from ha.config.cluster_findings import constraint_errors, fences, fences_by_watchdog, value_errors
@@ -87,7 +88,13 @@ def warnings(root: Root, data: bytes, cluster: Cluster, catalog: Catalog) -> Ite
     yield from () if cluster.fencing_enabled else _without_fencing(cluster, is_pair=is_pair(root, cluster))
     active = _active(cluster)
     for configuration in cluster.document.root.findall("configuration"):
-        found = validator.validate(configuration, catalog, offline=chosen_file() is not None, with_cycles=False)
+        found = validator.validate(
+            configuration,
+            catalog,
+            offline=chosen_file() is not None,
+            with_cycles=False,
+            node_addresses=node_addresses(root),
+        )
         others = (each for each in found if not _is_reported(each) and not _is_error(each, active))
         yield from _of_this_node(root, cluster, (_finding(each, is_error=False) for each in others))
     yield from (*traps(cluster), *fence_traps(data))

@@ -18,13 +18,14 @@ from lxml.etree import _Element as Element
 from ha.cib.language.history import LAST_FAILURE, OK
 from ha.client.plan.model import SecretSource, configured_name
 
+FENCE_CLASS = "stonith"
 _FAILURE_ATTRIBUTE = re.compile(r"(?:fail-count|last-failure)-([^#]+)#")
 
 
 def failed_starts(cib: Element, names: Collection[str]) -> dict[str, bool]:
     """Return those of the primitives whose start has failed on a node, each with True if it is a fence device."""
     return {
-        name: history.get("class") == "stonith"
+        name: history.get("class") == FENCE_CLASS
         for history in _histories(cib)
         if (name := configured_name(history.get("id", ""))) in names and _has_failed_start(history)
     }

@@ -11,6 +11,7 @@ from ha.ccm.msg import GetMembership, GetRing, MembershipEvent, RingStatus, View
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.source.workers import ASK_TIMEOUT_MS, ask
+from ha.heartbeat.io import config
 from ha.heartbeat.model.ha_cf import HaCf, HaCfError
 from ha.heartbeat.msg import GetNodes, Nodes
 from ha.lib.saved_text import ConfigError
@@ -75,6 +76,19 @@ def peer_addresses(root: Root, running: Nodes) -> list[str]:
         *unicast,
         *(f"{each.address or 'the broadcast address'} port {each.port} on {each.link}" for each in shared),
     ]
+
+
+def node_addresses(root: Root) -> list[str]:
+    """Return the nodes' addresses as this node's settings list them. With broadcast or multicast, there are none."""
+    try:
+        if is_corosync(root):
+            from ha.corosync.io import conf  # a node on heartbeat does not load ha.corosync
+            from ha.corosync.model.links import listed_addresses
+
+            return listed_addresses(conf.keys(root))
+        return [each.address for each in config.read(root).media if each.peer]
+    except (HaCfError, ConfigError):
+        return []  # the configuration check reports the mistake
 
 
 def node_ids(root: Root, program: str = "ha") -> dict[str, int]:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Finds what has two owners: two resources, or a resource and the init system.
+"""Finds what has two owners: two resources, a resource and the init system, or a resource and another machine.
 
 Each owner takes the other's address, mount or service for its own. It then reports a running resource where none was
 started, and stops what the other needs.
@@ -8,7 +8,7 @@ started, and stops what the other needs.
 from __future__ import annotations
 
 import posixpath
-from collections.abc import Hashable, Iterator, Mapping
+from collections.abc import Collection, Hashable, Iterator, Mapping
 from functools import cache
 from typing import NamedTuple
 
@@ -61,6 +61,25 @@ def conflict_findings(tree: Tree, catalog: Catalog) -> Iterator[Finding]:
             first = owners.setdefault(claim.identity, primitive)
             if first is not primitive and not (claim.is_per_node and _are_apart(first, primitive, apart)):
                 yield _shared(label(primitive), label(first), claim)
+
+
+def taken_address_findings(tree: Tree, node_addresses: Collection[str]) -> Iterator[Finding]:
+    """Yield a warning for each floating address that a node or a fence device has already."""
+    owners = {parse_address(each): "a cluster node" for each in node_addresses}
+    agents = [(each, agent) for each in tree.primitives if (agent := tree.agent_of(each)) is not None]
+    for device in (each for each, agent in agents if agent.agent_class == "stonith"):
+        values = tree.values(device, PARAMETERS)
+        owners[parse_address(values.get("ip") or values.get("ipaddr", ""))] = f"the fence device {label(device)}"
+    for primitive, agent in agents:
+        if key := address_parameter(agent):
+            address = parse_address(tree.values(primitive, PARAMETERS).get(key, "").partition("/")[0])
+            if address is not None and not address.is_loopback and address in owners:
+                text = (
+                    f"resource {label(primitive)}: {address} is the address of {owners[address]}, which the resource "
+                    "would cut off from the network"
+                )
+                remedy = f"set {key} to a free address"
+                yield Finding("warning", "conflict", label(primitive), key, text, value=str(address), remedy=remedy)
 
 
 def _harmless_at_boot(configuration: Element) -> set[str]:

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 
 from msgspec.structs import replace
 
@@ -14,7 +14,7 @@ from ha.config.validation.alerts import alert_findings
 from ha.config.validation.attributes import meta_findings, option_findings, value_findings
 from ha.config.validation.characters import character_findings
 from ha.config.validation.checks import check_findings
-from ha.config.validation.conflicts import conflict_findings
+from ha.config.validation.conflicts import conflict_findings, taken_address_findings
 from ha.config.validation.constraints import colocated_tags, cyclic_orders, unused_templates
 from ha.config.validation.databases import database_findings
 from ha.config.validation.durations import duration_findings
@@ -42,18 +42,20 @@ def validate(
     nodes: Iterable[str] = (),
     offline: bool = False,
     with_cycles: bool = True,
+    node_addresses: Collection[str] = (),
 ) -> list[Finding]:
     """Return the findings for a `<configuration>` element.
 
     A mistake that the configuration `before` has too is only a warning, and is marked `existing`. `nodes` names cluster
     nodes that the CIB does not list yet. `offline` is for a CIB file: only unknown resources and bad values are errors.
     The search for order cycles is slow, so a caller that has made it already can turn off `with_cycles`.
+    `node_addresses` are those of the cluster's own traffic.
     """
     nodes = tuple(nodes)
-    findings = list(_findings(configuration, catalog, nodes, before, with_cycles))
+    findings = list(_findings(configuration, catalog, nodes, before, with_cycles, node_addresses))
     existing: set[tuple[str, ...]] = set()
     if findings and before is not None:
-        existing = {each.identity for each in _findings(before, catalog, nodes, None, with_cycles)}
+        existing = {each.identity for each in _findings(before, catalog, nodes, None, with_cycles, node_addresses)}
     weighed = []
     for finding in findings:
         if finding.identity in existing:
@@ -77,7 +79,12 @@ def validate_node_attribute(node: str, name: str, value: str) -> list[Finding]:
 
 
 def _findings(
-    configuration: Element, catalog: Catalog, nodes: tuple[str, ...], before: Element | None, with_cycles: bool
+    configuration: Element,
+    catalog: Catalog,
+    nodes: tuple[str, ...],
+    before: Element | None,
+    with_cycles: bool,
+    node_addresses: Collection[str],
 ) -> Iterator[Finding]:
     tree = Tree(configuration)
     members = known_members(tree, nodes, before)
@@ -99,6 +106,7 @@ def _findings(
     yield from character_findings(configuration)
     yield from parameter_value_findings(tree, catalog)
     yield from conflict_findings(tree, catalog)
+    yield from taken_address_findings(tree, node_addresses)
     yield from ability_findings(tree, catalog)
     yield from misspelt_node_attributes(tree)
     yield from node_findings(tree, members)

@@ -44,6 +44,10 @@ def addresses_of_others(keys: Mapping[str, str], node: str) -> list[str]:
     return found
 
 
+def listed_addresses(keys: Mapping[str, str]) -> list[str]:
+    return [address for key, address in keys.items() if _NODE_ADDRESS.fullmatch(key)]
+
+
 def port_of(keys: Mapping[str, str], link: int) -> int:
     return number_of(keys, _key(link, "mcastport")) or DEFAULT_PORT + link
 

@@ -167,6 +167,18 @@ def test_a_warning_about_a_secret_does_not_show_it():
     assert "hunter2" not in message
 
 
+@pytest.mark.parametrize(
+    ("address", "owner"),
+    [("192.0.2.2", "a cluster node"), ("192.0.2.110", "the fence device power"), ("192.0.2.100", ""), ("::1", "")],
+)
+def test_a_floating_address_that_another_machine_has_gets_a_warning(address, owner):
+    device = "fencing: {devices: {power: {agent: fence_apc, params: {ip: 192.0.2.110}}}}\n"
+    configuration = applied(device + one(f"params: {{ip: '{address}'}}", "IPaddr2"))[0]
+    findings = validate(configuration, Catalog(AnyAgent()), node_addresses=["192.0.2.1", "192.0.2.2", "::1", "n3"])
+    expected = f"resource a: {address} is the address of {owner}, which the resource would cut off from the network"
+    assert [each.text for each in findings if each.kind == "conflict"] == ([expected] if owner else [])
+
+
 def test_a_new_order_cycle_is_refused():
     text = two("app", "", "", "order: {first: a, then: g}, order: {first: g, then: a}")
     [message] = messages(text)
