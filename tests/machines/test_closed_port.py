@@ -1,14 +1,15 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha cluster init --all` and `add-node` behind a firewall name the command that opens the port."""
+"""`ha cluster init --all` and `add-node` say what is wrong: a closed port, a link that is down, swapped addresses."""
 
 import json
 import re
 
 import pytest
 
+from tests.lab.hosts import wait_until
 from tests.lab.machines import images
 from tests.machines.cases import LAYERS
-from tests.machines.cluster import CABLE_NET, LAYER_OPTIONS, booted
+from tests.machines.cluster import CABLE_NET, LAYER_OPTIONS, TIMEOUT_S, booted
 
 PORTS = {"heartbeat": 694, "corosync": 5405}
 FIREWALL = """nft -f - <<END
@@ -66,6 +67,16 @@ def test_the_named_command_opens_the_port_and_the_same_call_then_succeeds(layer)
         assert output.startswith(f"checking the cluster and n3\ntesting UDP port {port} between n1, n2, n3\nn3: ")
         assert "n3 is a node of the cluster, and may run resources" in output
         assert cluster.run_on_all(f"{COMPLAINTS}; true", ["n1"]) == [""]
+
+
+def test_swapped_addresses_are_named_at_once_and_in_the_status():
+    with machines(3) as cluster:
+        nodes = "--node n1=192.0.2.1 --node n2=192.0.2.3 --node n3=192.0.2.2"
+        output = cluster.run("n1", f"ha cluster init lab --all {LAYER_OPTIONS['heartbeat']} {nodes}")
+        swapped = "the machine of node n2 is called n3.example.org, like the node n3"
+        assert swapped in output.partition("\nwrote ")[0]
+        cluster.run("n3", "ha config check; true")
+        wait_until(lambda: swapped in " ".join(cluster.problems("n1")), TIMEOUT_S, what="the warning in the status")
 
 
 def test_a_second_link_that_is_down_is_only_a_warning():

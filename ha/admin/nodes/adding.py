@@ -13,7 +13,7 @@ from ha.admin.nodes.admission import Admission
 from ha.admin.nodes.cluster import LiveCluster
 from ha.admin.nodes.lockout import lock_out
 from ha.admin.nodes.requests import peers_of
-from ha.admin.nodes.situation import find_machine, find_situation, occupied
+from ha.admin.nodes.situation import find_machine, find_situation, name_warnings, occupied
 from ha.admin.nodes.spreading import Spreading
 from ha.admin.nodes.unfinished import Unfinished
 from ha.admin.setup import plan
@@ -84,7 +84,8 @@ class Addition:
             refuse(Exit.UNSAFE, self._cluster.fencing_obstacles(pair, pair), remedy)
 
     def risks(self) -> list[str]:
-        return list(self._situation.risks_of_return()) if self._locks_out else []
+        found = name_warnings(self._situation.node, self._machine, self._situation.facts.votes)
+        return [*found, *self._situation.risks_of_return()] if self._locks_out else found
 
     def run(self, report: Report) -> Result:
         """Return what has moved when the standby ended."""

@@ -19,7 +19,7 @@ from ha.admin.node_copy.model import NodeCopy
 from ha.admin.node_copy.reading import read_copy
 from ha.admin.nodes import requests
 from ha.admin.nodes.requests import Identity, peers_of
-from ha.admin.nodes.situation import find_machine, occupied
+from ha.admin.nodes.situation import find_machine, name_warnings, occupied
 from ha.admin.services import Unit
 from ha.admin.setup import plan
 from ha.client.errors import ClientError
@@ -39,6 +39,7 @@ class Creation:
         units: tuple[Unit, ...] = ("heartbeat", "corosync") if layer == "corosync" else ("heartbeat",)
         self._units = NodeCopy((), enabled_units=units)
         found = on_all(lambda x: find_machine(shell, x, [(each,) for each in self._addresses[x]])[0], self._addresses)
+        self.warnings = [text for node, each in found.items() for text in name_warnings(node, each, self._nodes)]
         self._unwritten = []
         for node, machine in found.items():
             owner = machine.newcomer or (machine.settings and machine.settings.identity)

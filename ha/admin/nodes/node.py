@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 
 from msgspec.structs import replace
@@ -99,7 +100,8 @@ class Node(Server):
                 mistake = str(error)
         held = tuple(each for each in request.addresses if is_own_address(each.host))
         is_running = self._services.is_running()
-        return Machine(root.boot_id(), held, is_running, files, self._newcomer(), settings, mistake, sends_probes=True)
+        machine = Machine(root.boot_id(), held, is_running, files, self._newcomer(), settings, mistake)
+        return replace(machine, sends_probes=True, host_name="" if root.prefix else os.uname().nodename)
 
     def _install(self, request: requests.Install) -> list[str]:
         root, newcomer = self._root, self._newcomer()

@@ -14,7 +14,7 @@ from ha.admin.nodes.admission import Admission, require_moved
 from ha.admin.nodes.cluster import LiveCluster
 from ha.admin.nodes.lockout import lock_out
 from ha.admin.nodes.requests import Addresses, peers_of
-from ha.admin.nodes.situation import find_machine, find_situation, occupied
+from ha.admin.nodes.situation import find_machine, find_situation, name_warnings, occupied
 from ha.admin.nodes.spreading import Spreading
 from ha.admin.nodes.unfinished import Unfinished
 from ha.client.errors import ClientError
@@ -99,6 +99,7 @@ class Replacement:
 
     def risks(self) -> list[str]:
         found = self._cluster.stop_warnings(self._situation.node) if self.restarts else []
+        found = [*found, *name_warnings(self._situation.node, self._machine, self._situation.facts.votes)]
         return [*found, *self._situation.risks_of_return()] if self.locks_out else found
 
     def run(self, report: Report) -> Result:

@@ -71,6 +71,8 @@ class Machine(Struct, frozen=True):
     """Why there are files but no settings."""
     sends_probes: bool = False
     """It serves SendProbes and AskFirewalls, which release 0.4.0 does not."""
+    host_name: str = ""
+    """Empty below a root directory, and from release 0.4.0."""
 
 
 class Route(Struct, frozen=True):

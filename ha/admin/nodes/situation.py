@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from ipaddress import ip_address
 from typing import Literal, TypeAlias
 
@@ -17,6 +17,7 @@ from ha.admin.nodes.port_test import Link
 from ha.admin.nodes.requests import Addresses, Identity, Machine, Settings, Survey, peers_of
 from ha.admin.setup import plan
 from ha.admin.setup.plan import Address
+from ha.client.check.host_name import swapped_name
 from ha.client.errors import ClientError, caused_by
 from ha.client.exit_codes import Exit
 
@@ -216,6 +217,11 @@ def find_machine(shell: Shell, node: str, candidates: Sequence[Addresses]) -> tu
 def try_login(shell: Shell, node: str) -> None:
     """Raise ClientError soon if the node's name leads to a machine that is off, for which ssh may wait long."""
     shell.run(node, "true", timeout_s=OPTIONAL_TIMEOUT_S)
+
+
+def name_warnings(node: str, machine: Machine, nodes: Collection[str]) -> list[str]:
+    """Return a warning if the machine that is to be the node has the name of another of the `nodes`."""
+    return [f"{each.text}; {each.remedy}" for each in swapped_name(node, machine.host_name, nodes)]
 
 
 def occupied(node: str, machine: Machine) -> ClientError:

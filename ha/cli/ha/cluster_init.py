@@ -163,7 +163,7 @@ def _create_all(
             work = Creation(shell, name, members, layer, timeout_s, has_begun=has_begun)
             lock.require_free(names)
             ports = PortTest(shell, links, announce)
-            terminal.warn(*ports.warnings())
+            terminal.warn(*work.warnings, *ports.warnings())
         json_answer.add_fields(nodes=names)
         if not has_begun:
             if not dry_run:

@@ -76,6 +76,7 @@ _ANSWERS = {
     "log tail|follow|list": "ha log show",
     "events|incidents": "ha timeline",
     "console|gui|ui|dashboard": "ha web enable",
+    "secret|secrets": "cibsecret --help",
     "demo": "ha playground demo",
     "resource enable": "ha resource start NAME",
     "resource disable|safe-disable": "ha resource stop NAME",

@@ -3,11 +3,13 @@
 
 from __future__ import annotations
 
+import os
 import shlex
 import shutil
 from collections.abc import Iterable, Iterator
 
 from ha.client.check.corosync_conf import corosync_findings
+from ha.client.check.host_name import swapped_name
 from ha.client.problems import Problem, error, warning
 from ha.client.source.cluster_layer import is_corosync
 from ha.client.source.command_names import undone_paths
@@ -27,6 +29,8 @@ def file_findings(root: Root, ha_cf: HaCf | None) -> Iterator[Problem]:
     if ha_cf is not None:
         yield from corosync_findings(root, ha_cf) if is_corosync(root) else _ha_cf(root, ha_cf)
         yield from _unreadable_for_workers(root)
+        if not root.prefix:  # the nodes of a playground share one host name
+            yield from swapped_name(root.node_name(), os.uname().nodename, ha_cf.nodes)
     if is_corosync(root):
         return
     try:

@@ -32,6 +32,7 @@ MAX_TEXT_CHARACTERS = 500
 
 _THREATENING_WARNINGS = (
     "agent", "metadata", "enabled-at-boot", "pacemaker-running", "dlm", "no-realtime", "fips", "guests-stopped-early",
+    "host-name-swapped",
 )  # fmt: skip
 _ERRORS_IN_EVERY_STATUS = (
     "no-fence-device", "option-conflict", "value", "constraint", "order-cycle", "missing-parameter", "disk",

@@ -35,7 +35,7 @@ def never_joined(
         else:
             text = f"{name} is configured and has never joined, so its vote is missing"
             remedy = (
-                f"{start_remedy(name)}; if it runs already, check the firewalls with `ha status` there; "
+                f"{start_remedy(name)}; if it runs already, open the cluster's port in the firewalls; "
                 f"if it is not to join: ha node delete {name}"
             )
         yield warning("node-never-joined", [name], text, remedy)

@@ -130,7 +130,8 @@ class Checks:
         if result.is_permanent:
             return self._end(held, failed)
         if self._outbox.now >= held.deadline:
-            return self._end(held, replace(failed, status="timeout"))
+            reason = f"{held.check} did not pass within the start's timeout: {result.failure}"
+            return self._end(held, replace(failed, status="timeout", exit_reason=reason))
         self._outbox.arm_at(f"check {held.task.job}", min(self._outbox.now + RETRY_PAUSE_MS, held.deadline))
         return None
 

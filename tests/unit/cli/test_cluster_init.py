@@ -295,7 +295,7 @@ def test_all_on_a_node_of_a_cluster_advises_to_destroy_that(folder: Path) -> Non
     assert init(folder).exit_code == 0
     again = init(folder, "--all")
     assert again.exit_code == Exit.EXISTS
-    assert again.stderr.endswith("To replace it, first run on each of its nodes: ha cluster destroy\n")
+    assert again.stderr.endswith("To replace it, run on each node: ha cluster destroy\n")
 
 
 def test_a_mistyped_own_address_has_a_remedy(folder: Path) -> None:

@@ -69,7 +69,8 @@ def test_a_start_keeps_its_timeout_through_a_restart_of_lrmd(service):
     assert told(world) == []
     world.advance(1_200)
     assert told(world) == ["web start 1 timeout"]
-    assert world.results()[0].exit_reason == f"check http://127.0.0.1/ready did not pass: {service}"
+    reason = f"check http://127.0.0.1/ready did not pass within the start's timeout: {service}"
+    assert world.results()[0].exit_reason == reason
 
 
 @pytest.mark.parametrize(("rc", "failed"), [(0, 1), (190, 1), (8, 9), (191, 9)])
