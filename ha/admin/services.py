@@ -9,7 +9,7 @@ from typing import Literal, TypeAlias
 from ha.admin import lifecycle
 from ha.admin.command_names import PACKAGE
 from ha.admin.kit import systemd
-from ha.admin.kit.programs import run
+from ha.admin.kit.programs import reload_corosync, run
 from ha.admin.kit.progress import wait_while
 from ha.admin.kit.shell import Shell, playground_folder
 from ha.client.errors import ClientError
@@ -81,7 +81,7 @@ class Services:
     def reload(self, layer: ClusterLayer) -> None:
         """Load ha.cf on this node, or corosync.conf on all, while the resources keep running."""
         if layer == "corosync":
-            run("corosync-cfgtool", "-R")
+            reload_corosync()
         else:
             lifecycle.reload(self._root)
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import os
 import subprocess
+import time
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -13,6 +14,10 @@ from ha.client.exit_codes import Exit
 from ha.lib.masking import mask
 
 TIMEOUT_S = 120
+COROSYNC_SYNC_S = 35
+"""A new membership waits up to 30 s for the vote of a quorum device."""
+_BUSY = "CS_ERR_TRY_AGAIN"
+_RETRY_S = 0.5
 
 
 def execute(
@@ -39,3 +44,16 @@ def run(*command: str, data: bytes = b"", timeout_s: float | None = TIMEOUT_S) -
     if done.returncode:
         raise ClientError(Exit.ERROR, f"'{name}' failed: {mask(done.stderr.strip()) or f'exit code {done.returncode}'}")
     return done.stdout
+
+
+def reload_corosync(wait_s: float = COROSYNC_SYNC_S) -> None:
+    """Load corosync.conf on all nodes, and wait while corosync forms a membership. Raises ClientError."""
+    deadline = time.monotonic() + wait_s
+    while True:
+        try:
+            run("corosync-cfgtool", "-R")
+            return
+        except ClientError as error:
+            if _BUSY not in error.text or time.monotonic() >= deadline:
+                raise
+        time.sleep(_RETRY_S)

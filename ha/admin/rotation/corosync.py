@@ -15,7 +15,7 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from ha.admin.kit.programs import run
+from ha.admin.kit.programs import reload_corosync, run
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.corosync.io import conf as corosync_conf
@@ -65,7 +65,7 @@ class Corosync:
         )  # fmt: skip
 
     def reload(self) -> None:
-        run("corosync-cfgtool", "-R")
+        reload_corosync()
 
     def stored_key(self) -> bytes:
         return self._key_file().read_bytes()
