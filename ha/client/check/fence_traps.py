@@ -6,7 +6,7 @@ from __future__ import annotations
 import hashlib
 import re
 import shutil
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
 from lxml import etree
 
@@ -15,7 +15,7 @@ from ha.pe.model.document import lxml_tree
 from ha.runner.places import SYSTEM_PATH
 from ha.stonith.io.scsi_keys import FENCE_SCSI
 from ha.stonith.model.configuration import parse_configuration
-from ha.stonith.model.device import AgentCapabilities, Device
+from ha.stonith.model.device import AgentCapabilities, Device, split_outlets
 
 FENCE_MPATH = "fence_mpath"
 _SG3, _MULTIPATH = "sg3-utils (RHEL and SLES: sg3_utils)", "multipath-tools (RHEL: device-mapper-multipath)"
@@ -29,6 +29,7 @@ PROGRAMS = {
 """By agent: the parameter that names a program, its default, and its package."""
 RESERVATION_KEY = re.compile(r"[1-9a-f][0-9a-f]{0,15}")
 """Matches a key as mpathpersist prints it. fence_mpath compares keys as text, so no other spelling works."""
+SHARED_OUTLET = "shared-outlet"
 _USELESS = "can neither fence nor unfence"
 
 
@@ -49,6 +50,19 @@ def fence_traps(cib: bytes) -> Iterator[Problem]:
             yield from _missing_programs(device)
             yield from _missing_settings(device)
             yield from _bad_keys(device, nodes)
+        else:
+            yield from _shared_outlets(device, configuration.node_attributes)
+
+
+def _shared_outlets(device: Device, nodes: Collection[str]) -> Iterator[Problem]:
+    """Yield a warning if pcmk_host_map gives two nodes the same outlet. Other names in it may be aliases."""
+    users: dict[str, list[str]] = {}
+    for node in sorted(device.host_map.keys() & set(nodes)):
+        for outlet in set(split_outlets(device.host_map[node])):
+            users.setdefault(outlet, []).append(node)
+    if shared := [f"{' and '.join(names)} the outlet {outlet}" for outlet, names in users.items() if len(names) > 1]:
+        text = f"pcmk_host_map gives {', and '.join(sorted(shared))}, so a fencing may switch off the wrong machine"
+        yield _warning(device, SHARED_OUTLET, text, "correct the map, or accept this warning if they do share it")
 
 
 def _missing_programs(device: Device) -> Iterator[Problem]:

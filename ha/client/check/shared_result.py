@@ -18,7 +18,7 @@ from ha.cib.model.version import version_of
 from ha.client.check.boot import Boot, read_boot
 from ha.client.check.concerns import ABOUT_A_RESOURCE as ABOUT_A_RESOURCE
 from ha.client.check.concerns import Concerns
-from ha.client.check.fence_traps import PROGRAMS
+from ha.client.check.fence_traps import PROGRAMS, SHARED_OUTLET
 from ha.client.problems import Problem
 from ha.client.source import shared_records
 from ha.lib.masking import mask
@@ -106,7 +106,7 @@ def _is_threat(node: str, cluster: Cluster, found: Problem) -> bool:
         case "error", code, _:
             return code not in _ERRORS_IN_EVERY_STATUS
         case _, "fence-device-setting", (_, setting):
-            return setting in _PROGRAM_PARAMETERS
+            return setting in _PROGRAM_PARAMETERS or setting == SHARED_OUTLET
         case _, "alert", (_, topic, *_):
             return topic == node
         case _:

@@ -114,6 +114,7 @@ def test_a_complete_device_gets_no_warning(agent, parameters):
     ("agent", "parameters", "words"),
     [
         ("fence_apc", {"action": "status"}, "dev: action=status is ignored"),
+        ("fence_apc", {"pcmk_host_map": "n1:1,2;n2:2,3"}, "gives n1 and n2 the outlet 2, so a fencing may"),
         ("fence_apc", {"pcmk_reboot_action": "on"}, "dev: pcmk_reboot_action=on is ignored"),
         ("fence_scsi", SCSI | {"sg_persist_path": "/absent/sg_persist"}, "needs /absent/sg_persist"),
         ("fence_scsi", SCSI | {"key": "1"}, "same reservation key for n1, n2"),
@@ -127,6 +128,10 @@ def test_a_complete_device_gets_no_warning(agent, parameters):
 def test_the_check_reports_incomplete_device_settings(agent, parameters, words):
     (warning,) = warnings(agent, parameters)
     assert words in warning
+
+
+def test_two_names_of_one_node_may_share_an_outlet():
+    assert warnings("fence_apc", {"pcmk_host_map": "n1:1;n1.example.org:1;n2:2"}) == []
 
 
 def test_the_check_reports_missing_unfencing():
