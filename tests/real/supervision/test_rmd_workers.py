@@ -8,6 +8,7 @@ import re
 import signal
 import sys
 from pathlib import Path
+from xmlrpc.client import Fault
 
 import pytest
 
@@ -165,7 +166,10 @@ def test_a_crash_loop_slows_down_and_shows_its_trace() -> None:
 def test_too_many_restarts_make_the_node_leave() -> None:
     crashing = {"command": "tests.real.support.workers:crashing", "environment": 'HA_RESTARTS="2/60"'}
     with Node({"two": BEATING, "one": {**crashing, "autostart": "false"}}).start() as node:
-        node.rpc.startProcess("one", False)
+        try:
+            node.rpc.startProcess("one", False)
+        except Fault as fault:  # The worker can crash before rmd has answered.
+            assert fault.faultString == "SPAWN_ERROR: one"
         assert node.process is not None
         assert node.process.wait(20) == 75
         assert "one was restarted more than 2 times in 60 s; this node is leaving the cluster" in node.log()
