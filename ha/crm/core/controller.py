@@ -471,7 +471,8 @@ class Controller:
             node=self._context.node,
             fsm=member.fsm.state,
             dc=member.role.dc_node,
-            idle=dc is not None and dc.is_idle,
+            # A fail count that attrd is still clearing causes another run, which may start the resource.
+            idle=dc is not None and dc.is_idle and not dc.fail_counts.delays_scheduling,
             transition_id=member.transitions.latest,
             version=member.subscription.version,
             waits=dc.waits.describe(now) if dc is not None and dc.cib.is_ready else (),
