@@ -27,9 +27,6 @@ QNETD_NSSDB = "/etc/corosync/qnetd/nssdb"
 REJECTED = f"(bad packet|Packet rejected|Unable to decrypt).* {NET}.3\\b"
 NEW_ADDRESS = f"{NET}.44"
 QDEVICE_DROP_IN = "/etc/systemd/system/corosync-qdevice.service.d/late.conf"
-COROSYNC_DROP_IN = "/etc/systemd/system/corosync.service.d/lab.conf"
-WITHOUT_REAL_TIME = "[Service]\nRestrictRealtime=yes\n"
-"""corosync spins while it waits for the quorum device. In real time, two of them would stall all hosts of the lab."""
 LATE_QDEVICE = """
 echo >>/root/qdevice-starts
 if [ "$(wc -l </root/qdevice-starts)" = 2 ]; then
@@ -230,8 +227,6 @@ def story_from_one_node(layer):
         forbid_root_login(cluster.machines, without_setting=("n2", "n3", "n4"))
         for name in ("n1", "n2", "n3", "n4"):
             page.install(cluster[name])
-            cluster[name].write(COROSYNC_DROP_IN, WITHOUT_REAL_TIME)
-            cluster[name].run("systemctl daemon-reload")
         create_one_node(cluster, layer)
         with page.fetching(cluster) as client:
             story = Story(cluster, client)
