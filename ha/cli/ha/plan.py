@@ -190,7 +190,7 @@ def _store_secrets(root: Root, form: Form, dry_run: bool) -> None:
         terminal.line(f"secret {each.name} {'would be' if dry_run else 'is'} stored on this node")
     cib, names = changes.current_cib(root), {each.name.partition(" ")[0] for each in differences}
     failed = failed_starts(cib, names)
-    advice = [*map(retry_advice, failed), *map(drill_advice, sorted(fence_devices(cib, names) - failed.keys()))]
+    advice = [*map(retry_advice, failed), *map(drill_advice, sorted(fence_devices(cib, names) - set(failed)))]
     terminal.warn(*(f"{each}, when all nodes have the secret" for each in advice))
     if not differences:
         terminal.line("Nothing to change.")

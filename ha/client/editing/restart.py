@@ -12,7 +12,7 @@ from ha.client.editing.values import META, Values, find_pair
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.config.name_lists import listed
-from ha.pe.view import instances, running_nodes
+from ha.pe.view import instances
 
 
 def restart(
@@ -33,15 +33,14 @@ def restart(
         stopped = editor.cib.read()  # parsed later, when the service is back
     if wait:
         settle()
-    if _runs(editor.reload(stopped), name, node):
+    if _running_members(editor.reload(stopped), name, node):
         raise ClientError(Exit.ERROR, f"{name} did not stop{where}", f"see ha explain {name}")
     if not wait:
         return
-    place = node if is_instance else None  # any other resource may have moved
-    after = editor.reload()
-    if not _runs(after, name, place):
+    running = _running_members(editor.reload(), name, node if is_instance else None)  # others may have moved
+    if not running:
         raise ClientError(Exit.ERROR, f"{name} was stopped and does not run again{where}", f"see ha explain {name}")
-    if missing := listed(sorted(members - _running_members(after, name, place))):
+    if missing := listed(sorted(members - running)):
         text = f"{name} was stopped, and runs again{where} without {missing}"
         raise ClientError(Exit.ERROR, text, f"see ha explain {name}")
 
@@ -54,18 +53,13 @@ def kept_stopped(
     One instance of a clone is stopped by a ban, which lasts at most until the date that `end` returns.
     """
     resource = editor.whole_resource(name)
-    if not _runs(editor, name, node):
+    if not _running_members(editor, name, node):
         raise ClientError(Exit.NOT_RUNNING, f"{name} is not running{f' on {node}' if node else ''}: nothing to restart")
     if not resource.managed:
         raise ClientError(Exit.TRY_AGAIN, f"{name} is not managed now: the cluster neither stops nor starts it")
     if node is not None and resource.outermost.is_clone:
         return _banned(editor, resource.outermost.id, node, end())
     return _disabled(editor, name)
-
-
-def _runs(editor: Editor, name: str, node: str | None) -> bool:
-    nodes = running_nodes(editor.resource(name))
-    return bool(nodes) if node is None else node in nodes
 
 
 def _running_members(editor: Editor, name: str, node: str | None) -> set[str]:

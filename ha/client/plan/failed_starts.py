@@ -22,18 +22,15 @@ FENCE_CLASS = "stonith"
 _FAILURE_ATTRIBUTE = re.compile(r"(?:fail-count|last-failure)-([^#]+)#")
 
 
-def failed_starts(cib: Element, names: Collection[str]) -> dict[str, bool]:
-    """Return those of the primitives whose start has failed on a node, each with True if it is a fence device."""
-    return {
-        name: history.get("class") == FENCE_CLASS
-        for history in _histories(cib)
-        if (name := configured_name(history.get("id", ""))) in names and _has_failed_start(history)
-    }
+def failed_starts(cib: Element, names: Collection[str]) -> list[str]:
+    """Return those of the primitives whose start has failed on a node."""
+    failed = (configured_name(each.get("id", "")) for each in _histories(cib) if _has_failed_start(each))
+    return [name for name in dict.fromkeys(failed) if name in names]
 
 
 def retried_devices(cib: Element, secrets: Iterable[SecretSource]) -> list[str]:
     """Return the fence devices that are cleaned up when these secrets are stored."""
-    return [name for name, is_device in failed_starts(cib, {each.resource for each in secrets}).items() if is_device]
+    return failed_starts(cib, fence_devices(cib, {each.resource for each in secrets}))
 
 
 def fence_devices(cib: Element, names: Collection[str]) -> set[str]:
