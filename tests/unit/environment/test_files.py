@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import os
+import pwd
 import subprocess
 import sys
 from pathlib import Path
@@ -75,8 +76,9 @@ def test_a_configured_path_hides_neither_the_clusters_commands_nor_the_systems(t
 
 
 def test_an_agent_finds_the_home_directory_of_its_user(tmp_path: Path) -> None:
-    code = "import os, pwd; assert os.path.expanduser('~') == pwd.getpwuid(os.getuid()).pw_dir"
-    subprocess.run([sys.executable, "-c", code], env=agent_environment(Root(str(tmp_path)), "n1"), check=True)
+    command = [sys.executable, "-c", "import os; print(os.path.expanduser('~'))"]
+    home = subprocess.check_output(command, env=agent_environment(Root(str(tmp_path)), "n1"), text=True)
+    assert home == f"{pwd.getpwuid(os.getuid()).pw_dir}\n"
 
 
 def test_nodes_on_one_machine_share_no_state_of_agents(tmp_path: Path) -> None:

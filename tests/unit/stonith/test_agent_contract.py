@@ -6,6 +6,8 @@ from __future__ import annotations
 import pytest
 
 from ha.client.check.fence_traps import fence_traps
+from ha.client.check.shared_result import takeover_threats
+from ha.pe.view import view_of
 from ha.stonith.model.device import AgentCapabilities, Device, parse_host_list, parse_host_map
 from tests.unit.pe.small_cib import cib
 
@@ -128,6 +130,14 @@ def test_a_complete_device_gets_no_warning(agent, parameters):
 def test_the_check_reports_incomplete_device_settings(agent, parameters, words):
     (warning,) = warnings(agent, parameters)
     assert words in warning
+
+
+def test_a_shared_outlet_is_shown_in_every_status():
+    pair = '<nvpair id="d-map" name="pcmk_host_map" value="n1:1;n2:1"/>'
+    values = f'<instance_attributes id="d-params">{pair}</instance_attributes>'
+    data = cib(resources=f'<primitive id="dev" class="stonith" type="fence_apc">{values}</primitive>')
+    threats = takeover_threats("n1", view_of(data, 0), fence_traps(data))
+    assert [each.id for each in threats] == ["fence-device-setting:dev,shared-outlet"]
 
 
 def test_two_names_of_one_node_may_share_an_outlet():
