@@ -117,7 +117,12 @@ def mute_the_heartbeat_of_the_groups_node(cluster, devices):
                 kill_worker(machine, "heartbeat")
             with contextlib.suppress(TimeoutError):
                 wait_until(is_over, RESTART_EVERY_S, every=0.1)
-        started = cluster.machines.wait_event(began, "start", services.GROUP[0], timeout=TIMEOUT_S).at
+
+        def start_elsewhere():
+            assert set(devices.fired) <= {machine.name}, "a healthy node was reset"
+            return [each.at for each in cluster.machines.events(began) if each.action == "start"]
+
+        started = wait_until(start_elsewhere, TIMEOUT_S, what="a start on another node")[0]
         assert devices.fired == [machine.name], "the service runs twice"
         print(f"reset after {machine.power_losses[-1] - began:.1f} s, start elsewhere after {started - began:.1f} s")
     cluster.check_services(without=[machine.name])

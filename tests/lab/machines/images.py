@@ -16,7 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from tests.documents import REPOSITORY
-from tests.lab.hosts import LabError
+from tests.lab.hosts import SPINNING_CPU, LabError
 from tests.lab.machines.layers import Image, cached, run_logged
 
 CODE_NAMES = {"12": "bookworm", "13": "trixie"}
@@ -158,7 +158,9 @@ def mariadb() -> Image:
 
 @functools.cache
 def quorum_device() -> Image:
-    return with_packages(corosync(), "corosync-qdevice", "corosync-qnetd")
+    folder = "/etc/systemd/system/corosync.service.d"
+    confine = f"mkdir -p {folder} && printf '[Service]\\nCPUAffinity={SPINNING_CPU}\\n' >{folder}/lab.conf"
+    return with_packages(corosync(), "corosync-qdevice", "corosync-qnetd").extended(f"confined{DEBIAN}", confine)
 
 
 @functools.cache

@@ -17,7 +17,7 @@ import pytest
 
 from tests.bench.corosync_stack import OursOnCorosync
 from tests.bench.lab_stack import await_toolsd
-from tests.lab.hosts import Lab, now, wait_until
+from tests.lab.hosts import SPINNING_CPU, Lab, now, wait_until
 from tests.real.programs.lab_chaos import ACKNOWLEDGED, Judge, Rack
 from tests.real.support.corosync_host import NEEDS_COROSYNC
 
@@ -56,6 +56,7 @@ class WithDevice(OursOnCorosync):
 
     def start_corosync(self, host):
         super().start_corosync(host)
+        host.run(f"taskset --all-tasks --cpu-list --pid {SPINNING_CPU} $(pidof -s corosync)")
         host.run("mkdir -p /run/corosync-qdevice && corosync-qdevice")
 
 
