@@ -55,8 +55,18 @@ def test_the_named_command_opens_the_port_and_the_same_call_then_succeeds(layer)
         output = cluster.run("n1", init)
         assert "warning" not in output and "cluster lab runs on n1, n2, with quorum" in output
 
-        # The port of n1 is in use, and n2 would reach it by luck.
+        # A node that cannot join keeps its vote, until the named command takes that back.
         add = "ha cluster add-node n3=192.0.2.3"
+        cluster.run("n3", STATELESS)
+        output = cluster.run("n1", f"{add} --timeout 10s; [ $? = 124 ]")
+        assert "n3 counts for quorum, so until it joins, the loss of another node may stop all resources" in output
+        (undo,) = re.findall("To take its vote back, run: (.*)", output)
+        cluster.run("n1", f"{undo} --yes")
+        listed = json.loads(cluster.run("n1", "ha node list --output-as json"))
+        assert [each["name"] for each in listed["nodes"]] == ["n1", "n2"] and listed["quorum"]
+        assert type_the_remedy(cluster, output) == ("n3", opening)
+
+        # The port of n1 is in use, and n2 would reach it by luck.
         cluster.run("n1", STATEFUL)
         answer = json.loads(cluster.run("n1", f"{add} --dry-run --output-as json 2>/dev/null"))
         (warning,) = answer["warnings"]
@@ -64,7 +74,7 @@ def test_the_named_command_opens_the_port_and_the_same_call_then_succeeds(layer)
         assert answer["messages"] == ["n3 would join in standby, be drilled, and then run resources."]
         assert type_the_remedy(cluster, warning) == ("n1", opening)
         output = cluster.run("n1", add)
-        assert output.startswith(f"checking the cluster and n3\ntesting UDP port {port} between n1, n2, n3\nn3: ")
+        assert output.startswith(f"checking the cluster and n3\ntesting UDP port {port} between n1, n2, n3\n")
         assert "n3 is a node of the cluster, and may run resources" in output
         assert cluster.run_on_all(f"{COMPLAINTS}; true", ["n1"]) == [""]
 
@@ -77,6 +87,12 @@ def test_swapped_addresses_are_named_at_once_and_in_the_status():
         assert swapped in output.partition("\nwrote ")[0]
         cluster.run("n3", "ha config check; true")
         wait_until(lambda: swapped in " ".join(cluster.problems("n1")), TIMEOUT_S, what="the warning in the status")
+
+        assert "run `ha cluster destroy` on every node" in output
+        for name in ("n2", "n3", "n1"):
+            cluster.run(name, "ha cluster destroy --yes")
+        nodes = "--node n1=192.0.2.1 --node n2=192.0.2.2 --node n3=192.0.2.3"
+        assert "warning" not in cluster.run("n1", f"ha cluster init lab --all {LAYER_OPTIONS['heartbeat']} {nodes}")
 
 
 def test_a_second_link_that_is_down_is_only_a_warning():

@@ -49,6 +49,7 @@ class Addition:
         self._shell = shell
         self._locks_out = node in facts.deleted and not situation.has_keys(self._machine)
         """A former machine of this name may still have the keys, as after `ha membership go-on-without`."""
+        self._has_unused_vote = node in facts.votes and node not in facts.online
         if node in facts.votes:
             self._require_own_work()
         else:
@@ -87,6 +88,13 @@ class Addition:
         found = name_warnings(self._situation.node, self._machine, self._situation.facts.votes)
         return [*found, *self._situation.risks_of_return()] if self._locks_out else found
 
+    def risk_of_unused_vote(self) -> str:
+        """Return the risk that a failed `run` has left if the node counts for quorum without having joined, or ""."""
+        if not self._has_unused_vote:
+            return ""
+        node = self._situation.node
+        return f"{node} counts for quorum, so until it joins, the loss of another node may stop all resources. "
+
     def run(self, report: Report) -> Result:
         """Return what has moved when the standby ended."""
         situation, node = self._situation, self._situation.node
@@ -112,7 +120,9 @@ class Addition:
         self._spreading.announce(self._addresses)
         if node not in facts.votes:
             self._cluster.add(node)
+            self._has_unused_vote = True
             report(f"{node} counts for quorum")
         if node not in facts.online:
             self._admission.start(self._copy)
+            self._has_unused_vote = False
         self._spreading.list_node()

@@ -86,6 +86,7 @@ def add_node(node: str, yes: bool, is_waived: bool, dry_run: bool, timeout: floa
                 ask_to_go_ahead(_fencing_of(new.name), f"To leave that test out, add {WAIVER}")
             with (
                 unfinished(lambda: f"{new.name} is not in service yet. "),
+                unfinished(work.risk_of_unused_vote, f"To take its vote back, run: ha cluster remove-node {new.name}"),
                 terminal.progress(f"adding {new.name}"),
                 ports.explaining(),
             ):

@@ -78,6 +78,8 @@ class Shutdown:
         """A Leave action with its transition key, until it has been checked against lrmd's history."""
         self._checks_without_dc = False
         """lrmd's history was requested because there is no DC that could allow the shutdown."""
+        self._is_in_configuration = True
+        """False if the CIB's section `nodes` lacks this node. The scheduler then gives it no action."""
         self._kept: KeepAttributes | None = None
         """The attributes of unmanaged resources that stay active here, which must survive the shutdown."""
 
@@ -113,7 +115,9 @@ class Shutdown:
 
     def on_configuration(self, answer: Answer) -> None:
         if answer.rc == 0:
-            self._arm_escalation(read_configuration(parse_own(answer.xml), self._context.unix_s()))
+            configuration = read_configuration(parse_own(answer.xml), self._context.unix_s())
+            self._is_in_configuration = self._context.node in configuration.node_ids
+            self._arm_escalation(configuration)
 
     def _arm_escalation(self, configuration: Configuration) -> None:
         deadline = (self._requested_at or 0) + configuration.shutdown_escalation_ms
@@ -158,12 +162,16 @@ class Shutdown:
             self.leave("shutdown-escalation has expired", is_clean=False)
             return
         self.resend_attribute()  # a DC that processed this node's join late may have cancelled the request
-        if self._role.dc_node:
+        if self._can_be_allowed():
             self._had_dc_at = self._context.now
         elif not self._waits_for_dc():
             self._checks_without_dc = True
             self._context.send_to_worker("lrmd", GetHistory())
         self._context.arm_in("shutdown/retry", RETRY_MS)
+
+    def _can_be_allowed(self) -> bool:
+        """Return True if there is a DC that can allow the shutdown. Only one with quorum can add a new node."""
+        return bool(self._role.dc_node) and (self._is_in_configuration or self._lease.has_quorum)
 
     def _waits_for_dc(self) -> bool:
         """Return True while an election is worth waiting for, because only a DC knows which members must withdraw."""
@@ -181,15 +189,16 @@ class Shutdown:
         self._context.send_to_worker("lrmd", GetHistory())
 
     def on_history(self, history: History, *, is_transition_running: bool) -> None:
-        """Leave if lrmd's history confirms the DC's permission, or if there is no DC and nothing is active."""
+        """Leave if lrmd's history confirms the DC's permission, or if no DC can give one and nothing is active."""
         if self._permission is not None:
             if self._check_permission(*self._permission, history) and not is_transition_running:
                 self.leave_if_allowed()
-        elif self._checks_without_dc and not self._role.dc_node and not history.running:
+        elif self._checks_without_dc and not self._can_be_allowed() and not history.running:
             self._checks_without_dc = False
             if history.leaves_nothing_active:
                 self._kept = None
-                self.leave("there is no DC, and no resource is active here")
+                cause = "the configuration lacks this node" if self._role.dc_node else "there is no DC"
+                self.leave(f"{cause}, and no resource is active here")
 
     def _check_permission(self, key: str, permission: Leave, history: History) -> bool:
         """Accept or refuse the Leave action, once no operation is changing a resource. Return True if accepted."""
