@@ -39,6 +39,7 @@ class Admission:
         self._shell, self._cluster, self._situation, self._timeout_s = shell, cluster, situation, timeout_s
         self._peers, self._node = peers_of(shell, timeout_s), situation.node
         self.fences = tests_fencing and situation.facts.has_fencing
+        self._has_probed = False
 
     def check(self, copy: NodeCopy) -> None:
         """Raise ClientError if the machine lacks something that the copy needs."""
@@ -53,10 +54,14 @@ class Admission:
         request = requests.Install(self._situation.identity, self._situation.settings.layer, copy, addresses)
         for text in (*self._peers.ask(self._node, request, list[str]), "the settings and keys are installed"):
             report(f"{self._node}: {text}")
+        self._require_nothing_runs()
+
+    def _require_nothing_runs(self) -> None:
         self._announce(f"probing the resources on {self._node}")
         if active := self._peers.ask(self._node, requests.Probe(self._cluster.cib()), list[str]):
             lines = (*(f"on {self._node}: {text}" for text in active), "The cluster would restart such a service. ")
             raise ClientError(Exit.UNSAFE, "\n".join(lines), "Stop it there, and keep it from starting at boot")
+        self._has_probed = True
 
     def start(self, like: NodeCopy | None) -> None:
         self._announce(f"starting {self._node}")
@@ -70,6 +75,8 @@ class Admission:
         boot_id = self._peers.ask(node, requests.Hold(), str)
         require_moved(self._cluster.evacuate(node))
         report(f"{node} is online, in standby")
+        if not self._has_probed:  # A repair since the last run may have started a service, as a package does.
+            self._require_nothing_runs()
         self._announce(f"checking whether {node} is ready")
         if not (missing := self._cluster.findings(node)):
             report(f"{node} passes the drill")

@@ -117,6 +117,24 @@ def test_a_node_that_fails_the_drill_stays_in_standby_and_is_not_fenced(machines
     assert world.fenced == [world["n4"]] and world.addition(ADD).is_done
 
 
+def test_a_service_that_the_repair_has_started_keeps_the_node_in_standby(machines, monkeypatch):
+    world, running = machines(3).create(), []
+    monkeypatch.setattr("ha.admin.backup.probing.not_stopped", lambda *args, **kwargs: running)
+    world.obstacles["drill"].append("nginx is not installed on n4")
+    with pytest.raises(ClientError, match="stays in standby"):
+        world.addition(ADD).run(print)
+    world.obstacles.clear()
+    running.append("nginx still runs")
+    with pytest.raises(ClientError, match="on n4: nginx still runs"):
+        world.addition(ADD).run(print)
+    assert world.standby == {"n4"}
+    running.clear()
+    addition = world.addition(ADD)
+    assert addition.risk_of_unused_vote() == ""
+    addition.run(print)
+    world.assert_whole(["n1", "n2", "n3", "n4"])
+
+
 def test_a_fence_device_that_points_at_the_former_machine_is_found_and_that_machine_cannot_join(machines):
     world = machines(3).create()
     lose("n3")(world)
