@@ -88,7 +88,10 @@ def require_room(root: Root, files: list[NewFile]) -> None:
     try:
         _replaced(root, files, force=False)
     except ClientError as error:  # `init --all` refuses --force, and the files may belong to a running node
-        remedy = "`ha status` shows whether it is the one you want. To replace it, run on each node: ha cluster destroy"
+        remedy = (
+            "`ha status` shows whether it is the one you want, and `ha cluster add-node` gives it another node. "
+            "To replace it, run on each node: ha cluster destroy"
+        )
         raise ClientError(error.code, error.text, remedy) from error
 
 

@@ -22,7 +22,7 @@ def swapped_name(node: str, host_name: str, nodes: Collection[str]) -> Iterator[
             "fencing hits the wrong machine, and a service can run twice"
         )
         remedy = (
-            "if they are, run `ha cluster destroy` on both machines, and set them up with the right addresses; "
-            "otherwise rename that machine"
+            "if they are, run `ha cluster destroy` on every node, which stops all resources, and create the cluster "
+            "again with the right addresses; otherwise rename that machine"
         )
         yield warning("host-name-swapped", [node], text, remedy)
