@@ -15,6 +15,7 @@ from ha.admin.nodes import requests
 from ha.admin.nodes.cluster import LiveCluster
 from ha.admin.nodes.requests import Addresses, Machine, peers_of
 from ha.admin.nodes.situation import Situation
+from ha.client.check.fence_traps import outlets_shared_with
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.proposals import Result
@@ -93,6 +94,8 @@ class Admission:
         staying = sum(facts.votes[name] for name in facts.online - {node})
         if facts.votes.keys() - facts.online and 2 * staying <= sum(facts.votes.values()):
             return [f"fencing {node} would cost the quorum; start the offline nodes, or add {WAIVER}"]
+        if shared := list(outlets_shared_with(node, self._cluster.cib().encode())):
+            return [f"{each.text}; correct the map, or add {WAIVER}" for each in shared]
         report(f"fencing {node}")
         try:
             self._cluster.fence(node)

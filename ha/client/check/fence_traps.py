@@ -14,7 +14,7 @@ from ha.client.problems import Problem, warning
 from ha.pe.model.document import lxml_tree
 from ha.runner.places import SYSTEM_PATH
 from ha.stonith.io.scsi_keys import FENCE_SCSI
-from ha.stonith.model.configuration import parse_configuration
+from ha.stonith.model.configuration import Configuration, parse_configuration
 from ha.stonith.model.device import AgentCapabilities, Device, split_outlets
 
 FENCE_MPATH = "fence_mpath"
@@ -38,7 +38,7 @@ def fence_traps(cib: bytes) -> Iterator[Problem]:
 
     Raises CibError for an invalid CIB.
     """
-    configuration = parse_configuration(etree.tostring(lxml_tree(cib), encoding="unicode"))
+    configuration = _configuration(cib)
     for device in configuration.devices.values():
         for name in device.ignored_actions:
             risk = "a fence with that action might succeed and switch nothing off"
@@ -54,12 +54,25 @@ def fence_traps(cib: bytes) -> Iterator[Problem]:
             yield from _shared_outlets(device, configuration.node_attributes)
 
 
-def _shared_outlets(device: Device, nodes: Collection[str]) -> Iterator[Problem]:
+def outlets_shared_with(node: str, cib: bytes) -> Iterator[Problem]:
+    """Yield the warning of each fence device that gives this node's outlet to another node too."""
+    configuration = _configuration(cib)
+    for device in configuration.devices.values():
+        yield from _shared_outlets(device, configuration.node_attributes, only=node)
+
+
+def _configuration(cib: bytes) -> Configuration:
+    return parse_configuration(etree.tostring(lxml_tree(cib), encoding="unicode"))
+
+
+def _shared_outlets(device: Device, nodes: Collection[str], only: str = "") -> Iterator[Problem]:
     """Yield a warning if pcmk_host_map gives two nodes the same outlet. Other names in it may be aliases."""
     users: dict[str, list[str]] = {}
     for node in sorted(device.host_map.keys() & set(nodes)):
         for outlet in set(split_outlets(device.host_map[node])):
             users.setdefault(outlet, []).append(node)
+    if only:
+        users = {outlet: names for outlet, names in users.items() if only in names}
     if shared := [f"{' and '.join(names)} the outlet {outlet}" for outlet, names in users.items() if len(names) > 1]:
         text = f"pcmk_host_map gives {', and '.join(sorted(shared))}, so a fencing may switch off the wrong machine"
         yield _warning(device, SHARED_OUTLET, text, "correct the map, or accept this warning if they do share it")

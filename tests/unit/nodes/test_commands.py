@@ -11,6 +11,7 @@ from ha.admin.nodes.situation import occupied
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.lib.environment.settings import standby_marker
+from tests.unit.pe.small_cib import cib
 
 ADD = "n4=192.0.2.4"
 
@@ -133,6 +134,23 @@ def test_a_service_that_the_repair_has_started_keeps_the_node_in_standby(machine
     assert addition.risk_of_unused_vote() == ""
     addition.run(print)
     world.assert_whole(["n1", "n2", "n3", "n4"])
+
+
+def test_a_new_node_is_not_fenced_while_it_has_the_outlet_of_another(machines):
+    def map_outlets(outlets):
+        pair = f'<nvpair id="map" name="pcmk_host_map" value="{outlets}"/>'
+        parameters = f'<instance_attributes id="parameters">{pair}</instance_attributes>'
+        device = f'<primitive id="power" class="stonith" type="fence_apc">{parameters}</primitive>'
+        world.cib = lambda: cib(nodes=["n1", "n2", "n3", "n4"], resources=device).decode()
+
+    world = machines(3).create()
+    map_outlets("n1:1;n2:2;n3:3;n4:3")
+    with pytest.raises(ClientError, match=r"gives n3 and n4 the outlet 3, .*; correct the map"):
+        world.addition(ADD).run(print)
+    assert world.standby == {"n4"} and not world.fenced
+    map_outlets("n1:1;n2:1;n3:3;n4:4")
+    world.addition(ADD).run(print)
+    assert world.fenced == [world["n4"]]
 
 
 def test_a_fence_device_that_points_at_the_former_machine_is_found_and_that_machine_cannot_join(machines):
