@@ -39,7 +39,7 @@ CPUACCT = Path("/sys/fs/cgroup/cpuacct")
 FREEZER = Path("/sys/fs/cgroup/freezer")
 SPINNING_CPU = min(os.sched_getaffinity(0))
 """The only processor for corosyncs that have a quorum device. While they wait for its vote, they spin at the highest
-real-time priority. On two processors they would stall the machine for seconds, and the watchdogs of other tests fire."""
+real-time priority. On two processors they would stall the machine for seconds, so that other tests' watchdogs fire."""
 REMOTE_NUMBERS_FROM = 100
 AGENTS = ("usr/lib/ocf/resource.d/lab/probe", "usr/lib/ocf/resource.d/lab/replica", "etc/ha.d/resource.d/probe")
 SEARCH_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"

@@ -55,14 +55,15 @@ class Admission:
         request = requests.Install(self._situation.identity, self._situation.settings.layer, copy, addresses)
         for text in (*self._peers.ask(self._node, request, list[str]), "the settings and keys are installed"):
             report(f"{self._node}: {text}")
-        self._require_nothing_runs()
-
-    def _require_nothing_runs(self) -> None:
-        self._announce(f"probing the resources on {self._node}")
-        if active := self._peers.ask(self._node, requests.Probe(self._cluster.cib()), list[str]):
-            lines = (*(f"on {self._node}: {text}" for text in active), "The cluster would restart such a service. ")
+        if active := self._active_services():
+            lines = (*active, "The cluster would restart such a service. ")
             raise ClientError(Exit.UNSAFE, "\n".join(lines), "Stop it there, and keep it from starting at boot")
         self._has_probed = True
+
+    def _active_services(self) -> list[str]:
+        self._announce(f"probing the resources on {self._node}")
+        found = self._peers.ask(self._node, requests.Probe(self._cluster.cib()), list[str])
+        return [f"on {self._node}: {text}" for text in found]
 
     def start(self, like: NodeCopy | None) -> None:
         self._announce(f"starting {self._node}")
@@ -76,10 +77,12 @@ class Admission:
         boot_id = self._peers.ask(node, requests.Hold(), str)
         require_moved(self._cluster.evacuate(node))
         report(f"{node} is online, in standby")
-        if not self._has_probed:  # A repair since the last run may have started a service, as a package does.
-            self._require_nothing_runs()
+        # A repair since the last run may have started a service, as the installation of a package does.
+        active = [] if self._has_probed else self._active_services()
+        missing = [f"{text}; stop it there, and keep it from starting at boot" for text in active]
         self._announce(f"checking whether {node} is ready")
-        if not (missing := self._cluster.findings(node)):
+        missing += self._cluster.findings(node)
+        if not missing:
             report(f"{node} passes the drill")
             missing = self._test_fencing(boot_id, report) if self.fences else []
         if missing:

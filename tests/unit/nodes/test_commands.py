@@ -125,10 +125,11 @@ def test_a_service_that_the_repair_has_started_keeps_the_node_in_standby(machine
     with pytest.raises(ClientError, match="stays in standby"):
         world.addition(ADD).run(print)
     world.obstacles.clear()
+    world.unready.clear()
     running.append("nginx still runs")
     with pytest.raises(ClientError, match="on n4: nginx still runs"):
         world.addition(ADD).run(print)
-    assert world.standby == {"n4"}
+    assert world.standby == world.unready == {"n4"}
     running.clear()
     addition = world.addition(ADD)
     assert addition.risk_of_unused_vote() == ""
