@@ -59,6 +59,8 @@ def test_the_named_command_opens_the_port_and_the_same_call_then_succeeds(layer)
         add = "ha cluster add-node n3=192.0.2.3"
         cluster.run("n3", STATELESS)
         output = cluster.run("n1", f"{add} --timeout 10s; [ $? = 124 ]")
+        assert output.startswith(f"checking the cluster and n3\ntesting UDP port {port} between n1, n2, n3\n")
+        assert "\nn3: the settings and keys are installed\n" in output
         assert "n3 counts for quorum, so until it joins, the loss of another node may stop all resources" in output
         (undo,) = re.findall("To take its vote back, run: (.*)", output)
         cluster.run("n1", f"{undo} --yes")

@@ -120,7 +120,8 @@ def mute_the_heartbeat_of_the_groups_node(cluster, devices):
 
         def start_elsewhere():
             assert set(devices.fired) <= {machine.name}, "a healthy node was reset"
-            return [each.at for each in cluster.machines.events(began) if each.action == "start"]
+            events = cluster.machines.events(began)
+            return [each.at for each in events if each.action == "start" and each.resource == services.GROUP[0]]
 
         started = wait_until(start_elsewhere, TIMEOUT_S, what="a start on another node")[0]
         assert devices.fired == [machine.name], "the service runs twice"
