@@ -86,6 +86,8 @@ class Addition:
 
     def risks(self) -> list[str]:
         found = name_warnings(self._situation.node, self._machine, self._situation.facts.votes)
+        if self.fences:
+            found = [*found, *self._admission.risks_of_fencing()]
         return [*found, *self._situation.risks_of_return()] if self._locks_out else found
 
     def risk_of_unused_vote(self) -> str:

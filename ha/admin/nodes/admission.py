@@ -47,6 +47,11 @@ class Admission:
         found = self._peers.ask(self._node, requests.Inspect(self._situation.settings.layer, copy), list[str])
         refuse(Exit.UNSATISFIED, [f"on {self._node}: {text}" for text in found], "Then run the command again")
 
+    def risks_of_fencing(self) -> list[str]:
+        """Return a warning for each fence device with which the test of the fencing may hit another node."""
+        shared = outlets_shared_with(self._node, self._cluster.cib().encode())
+        return [f"{each.text}; correct the map first, or add {WAIVER}" for each in shared]
+
     def halt(self) -> None:
         self._peers.ask(self._node, requests.Halt(self._timeout_s), object)
 
@@ -97,8 +102,6 @@ class Admission:
         staying = sum(facts.votes[name] for name in facts.online - {node})
         if facts.votes.keys() - facts.online and 2 * staying <= sum(facts.votes.values()):
             return [f"fencing {node} would cost the quorum; start the offline nodes, or add {WAIVER}"]
-        if shared := list(outlets_shared_with(node, self._cluster.cib().encode())):
-            return [f"{each.text}; correct the map, or add {WAIVER}" for each in shared]
         report(f"fencing {node}")
         try:
             self._cluster.fence(node)

@@ -100,6 +100,8 @@ class Replacement:
     def risks(self) -> list[str]:
         found = self._cluster.stop_warnings(self._situation.node) if self.restarts else []
         found = [*found, *name_warnings(self._situation.node, self._machine, self._situation.facts.votes)]
+        if self.fences:
+            found += self._admission.risks_of_fencing()
         return [*found, *self._situation.risks_of_return()] if self.locks_out else found
 
     def run(self, report: Report) -> Result:

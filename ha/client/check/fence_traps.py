@@ -55,10 +55,10 @@ def fence_traps(cib: bytes) -> Iterator[Problem]:
 
 
 def outlets_shared_with(node: str, cib: bytes) -> Iterator[Problem]:
-    """Yield the warning of each fence device that gives this node's outlet to another node too."""
+    """Yield the warning of each fence device that gives this node's outlet to another. The node may be new."""
     configuration = _configuration(cib)
     for device in configuration.devices.values():
-        yield from _shared_outlets(device, configuration.node_attributes, only=node)
+        yield from _shared_outlets(device, {*configuration.node_attributes, node}, only=node)
 
 
 def _configuration(cib: bytes) -> Configuration:

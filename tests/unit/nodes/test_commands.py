@@ -137,21 +137,31 @@ def test_a_service_that_the_repair_has_started_keeps_the_node_in_standby(machine
     world.assert_whole(["n1", "n2", "n3", "n4"])
 
 
-def test_a_new_node_is_not_fenced_while_it_has_the_outlet_of_another(machines):
-    def map_outlets(outlets):
-        pair = f'<nvpair id="map" name="pcmk_host_map" value="{outlets}"/>'
-        parameters = f'<instance_attributes id="parameters">{pair}</instance_attributes>'
-        device = f'<primitive id="power" class="stonith" type="fence_apc">{parameters}</primitive>'
-        world.cib = lambda: cib(nodes=["n1", "n2", "n3", "n4"], resources=device).decode()
+def map_outlets(world, outlets):
+    pair = f'<nvpair id="map" name="pcmk_host_map" value="{outlets}"/>'
+    parameters = f'<instance_attributes id="parameters">{pair}</instance_attributes>'
+    device = f'<primitive id="power" class="stonith" type="fence_apc">{parameters}</primitive>'
+    world.cib = lambda: cib(nodes=["n1", "n2", "n3"], resources=device).decode()
 
+
+def test_a_new_node_with_the_outlet_of_another_gets_a_warning_and_no_refusal(machines):
     world = machines(3).create()
-    map_outlets("n1:1;n2:2;n3:3;n4:3")
-    with pytest.raises(ClientError, match=r"gives n3 and n4 the outlet 3, .*; correct the map"):
-        world.addition(ADD).run(print)
-    assert world.standby == {"n4"} and not world.fenced
-    map_outlets("n1:1;n2:1;n3:3;n4:4")
-    world.addition(ADD).run(print)
+    map_outlets(world, "n1:1;n2:1;n3:3;n4:4")
+    assert world.addition(ADD).risks() == []
+    map_outlets(world, "n1:1;n2:2;n3:4;n4:4")
+    addition = world.addition(ADD)
+    (warning,) = addition.risks()
+    assert "gives n3 and n4 the outlet 4, " in warning and "; correct the map first" in warning
+    assert not world.fenced
+    addition.run(print)
     assert world.fenced == [world["n4"]]
+
+
+def test_a_replacement_with_the_outlet_of_another_node_gets_a_warning(machines):
+    world = machines(3).create()
+    lose("n3")(world)
+    map_outlets(world, "n1:1;n2:2;n3:2")
+    assert any("gives n2 and n3 the outlet 2, " in each for each in world.replacement("n3").risks())
 
 
 def test_a_fence_device_that_points_at_the_former_machine_is_found_and_that_machine_cannot_join(machines):
