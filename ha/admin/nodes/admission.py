@@ -50,7 +50,7 @@ class Admission:
     def risks_of_fencing(self) -> list[str]:
         """Return a warning for each fence device with which the test of the fencing may hit another node."""
         shared = outlets_shared_with(self._node, self._cluster.cib().encode())
-        return [f"{each.text}; correct the map first, or add {WAIVER}" for each in shared]
+        return [f"{each.text}; correct the map first" for each in shared]
 
     def halt(self) -> None:
         self._peers.ask(self._node, requests.Halt(self._timeout_s), object)
