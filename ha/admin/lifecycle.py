@@ -12,7 +12,7 @@ from ha.admin.kit.programs import execute
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.process.remote_shell import run_on
-from ha.client.source.cluster_layer import current_view, node_settings
+from ha.client.source.cluster_layer import advice_on_setting_up, current_view, node_settings
 from ha.client.source.workers import ask
 from ha.heartbeat.msg import GetNodes, Nodes
 from ha.ipc.client import listens
@@ -85,7 +85,12 @@ def start_local(root: Root, timeout_s: float | None = None) -> None:
     if not is_running(root):
         # The unit stops the node cleanly when the machine shuts down.
         has_unit = systemd.has_units(root) and not execute("systemctl", "cat", systemd.HEARTBEAT).returncode
-        _run_for_start(["systemctl", "start", systemd.HEARTBEAT] if has_unit else _rmd(root), timeout_s)
+        try:
+            _run_for_start(["systemctl", "start", systemd.HEARTBEAT] if has_unit else _rmd(root), timeout_s)
+        except ClientError as error:
+            if advice := advice_on_setting_up(root):
+                raise ClientError(error.code, f"{error}\n", advice) from error
+            raise
 
 
 def stop_local(root: Root, *, wait: bool = True, timeout_s: float | None = None) -> str:

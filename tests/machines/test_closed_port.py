@@ -42,6 +42,8 @@ def test_the_named_command_opens_the_port_and_the_same_call_then_succeeds(layer)
     port = PORTS[layer]
     opening = f"nft insert rule inet lab entry udp dport {port} accept"
     with machines(3) as cluster:
+        for too_early in ("ha status", "ha cluster start"):
+            assert "To create one, see: ha cluster init --help" in cluster.run("n1", f"! {too_early}")
         cluster["n1"].write("/root/first.yaml", "options: {stonith-enabled: false}")
         init = f"ha cluster init lab --all {LAYER_OPTIONS[layer]} --cib first.yaml"
         init += " --node n1=192.0.2.1 --node n2=192.0.2.2"

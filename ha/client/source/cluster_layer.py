@@ -6,6 +6,8 @@ corosync owns its node list and its keys. The commands that would change them fa
 
 from __future__ import annotations
 
+import os
+
 from ha import node_config
 from ha.ccm.msg import GetMembership, GetRing, MembershipEvent, RingStatus, View
 from ha.client.errors import ClientError
@@ -15,7 +17,7 @@ from ha.heartbeat.io import config
 from ha.heartbeat.model.ha_cf import HaCf, HaCfError
 from ha.heartbeat.msg import GetNodes, Nodes
 from ha.lib.saved_text import ConfigError
-from ha.rmd.io.mode import cluster_layer
+from ha.rmd.io.mode import cluster_layer, configured_layer
 from ha.root import Root
 
 CHANGING_KEYS = (
@@ -45,6 +47,16 @@ def deleting_node(name: str) -> ClientError:
 
 def is_corosync(root: Root) -> bool:
     return cluster_layer(root) == "corosync"
+
+
+def advice_on_setting_up(root: Root) -> str:
+    """Return how to get a cluster if this machine has no settings with which it could start, and otherwise ""."""
+    if os.path.lexists(root.ha_cf) or os.path.isdir(root.supervisor_dir) or configured_layer(root) == "corosync":
+        return ""
+    return (
+        "no cluster is set up on this machine. To create one, see: ha cluster init --help. "
+        "To add this machine to one, run on a member: ha cluster add-node NAME=ADDRESS"
+    )
 
 
 def refuse_on_corosync(root: Root, refusal: tuple[str, str]) -> None:

@@ -27,7 +27,7 @@ from ha.client.source import alert_deliveries, shared_records
 from ha.client.source.access import sees_whole_cib
 from ha.client.source.cib import read_cib
 from ha.client.source.cib_choice import chosen_file
-from ha.client.source.cluster_layer import is_corosync, node_settings, peer_addresses
+from ha.client.source.cluster_layer import advice_on_setting_up, is_corosync, node_settings, peer_addresses
 from ha.client.source.member_reports import MemberReport, member_reports
 from ha.client.source.optional import ANSWER_TIMEOUT_MS, cib_errors, fencing_status, try_ask
 from ha.client.source.tie_breaker import tie_breaker_findings
@@ -332,6 +332,7 @@ def _with_hint(root: Root, code: int, failure: SourceError | NotConnected) -> Cl
         found += local.worker_problems(root, local.down_workers(workers.workers, (), is_dc=False))
         found = found or list(membership_problems(root.node_name(), _corosync(root, {}) or Corosync()))
     start = f"to start this node: ha cluster start; if it should be running, see {root.log_dir}/rmd.log"
+    start = advice_on_setting_up(root) or start
     lines = [f"{each.text}; {each.remedy}" for each in found] or [start]
     remedies = [each.remedy for each in found] or [start]
     return ClientError(code, "\n  ".join((str(failure), *lines))).quoting([failure.remedy, *remedies])

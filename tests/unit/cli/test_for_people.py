@@ -39,6 +39,22 @@ def test_a_valid_configuration_has_no_errors(short_path: Path) -> None:
     assert found(root, "warning") == ["the CIB was not checked: the cluster is not running on this node"]
 
 
+@pytest.mark.parametrize(("command", "code"), [("status", 102), ("cluster start", 1)])
+def test_a_machine_without_a_cluster_is_told_how_to_get_one(short_path, command, code):
+    done = CliRunner().invoke(main, [*command.split(), "--root", str(short_path)])
+    assert done.exit_code == code
+    assert "ha cluster init --help" in done.output and "ha cluster add-node NAME=ADDRESS" in done.output
+    assert "ha cluster start" not in done.output
+
+
+@pytest.mark.parametrize("file", ["etc/ha.d/ha.cf", "etc/corosync/corosync.conf"])
+def test_a_stopped_node_is_told_to_start(short_path, file):
+    (short_path / file).parent.mkdir(parents=True)
+    (short_path / file).touch()
+    done = CliRunner().invoke(main, ["status", "--root", str(short_path)])
+    assert "to start this node: ha cluster start" in done.output and "ha cluster init" not in done.output
+
+
 @pytest.mark.parametrize(
     ("changes", "words"),
     [
