@@ -50,8 +50,9 @@ def is_corosync(root: Root) -> bool:
 
 
 def advice_on_setting_up(root: Root) -> str:
-    """Return how to get a cluster if this machine has no settings with which it could start, and otherwise ""."""
-    if os.path.lexists(root.ha_cf) or os.path.isdir(root.supervisor_dir) or configured_layer(root) == "corosync":
+    """Return how to get a cluster if this machine has neither settings nor keys, and otherwise ""."""
+    own_files = (root.ha_cf, root.authkeys, root.supervisor_dir)
+    if any(map(os.path.lexists, own_files)) or configured_layer(root) == "corosync":
         return ""
     return (
         "no cluster is set up on this machine. To create one, see: ha cluster init --help. "

@@ -47,7 +47,7 @@ def test_a_machine_without_a_cluster_is_told_how_to_get_one(short_path, command,
     assert "ha cluster start" not in done.output
 
 
-@pytest.mark.parametrize("file", ["etc/ha.d/ha.cf", "etc/corosync/corosync.conf"])
+@pytest.mark.parametrize("file", ["etc/ha.d/ha.cf", "etc/ha.d/authkeys", "etc/corosync/corosync.conf"])
 def test_a_stopped_node_is_told_to_start(short_path, file):
     (short_path / file).parent.mkdir(parents=True)
     (short_path / file).touch()
