@@ -48,7 +48,7 @@ test: lint ## also a sample of the scenarios, short searches and real processes,
 ##
 ## Before a release:
 
-release-check: ## as root: all that .ci/run leaves out (hours), or parts: make release-check ONLY='guests twins'
+release-check: ## as root: all that .ci/run leaves out and has not passed yet (hours): make release-check ONLY='guests twins'
 	@unset ONLY MAKEFLAGS && .ci/release $(ONLY)
 
 ##

@@ -22,7 +22,7 @@ from hypothesis import settings
 
 from ha.cli.entry import GARBAGE_THRESHOLD
 
-pytest_plugins = ("tests.marking", "tests.reports.outcomes", "tests.reports.meter")
+pytest_plugins = ("tests.marking", "tests.reports.outcomes", "tests.reports.meter", "tests.reports.continuation")
 
 gc.set_threshold(GARBAGE_THRESHOLD)
 os.environ["TZ"] = "UTC"  # date rules mean local time
