@@ -4,9 +4,11 @@
 from __future__ import annotations
 
 import importlib
+import pkgutil
 
 from ha.cib import schema
 from ha.cli import entry
+from ha.cli.compat import crm_resource, crm_simulate
 from ha.rmd.io import image
 from ha.root import Root
 from ha.shell.beats import BeatTimes
@@ -21,6 +23,10 @@ from ha.toolsd.model import PRODUCERS
 for _command in sorted(SERVED):
     importlib.import_module(entry.locate_command(_command)[0])
 importlib.import_module("ha.cli.ha.status")  # the entry point of `ha` loads no verb
+for _package in (crm_resource, crm_simulate):  # each loads only the modules that a call needs
+    for _module in pkgutil.iter_modules(_package.__path__):
+        if _module.name != "__main__":
+            importlib.import_module(f"{_package.__name__}.{_module.name}")
 schema.load()
 
 BEAT = BeatTimes(interval_ms=1_200, warntime_ms=2_400, deadline_ms=3_000)

@@ -56,6 +56,16 @@ def test_so_does_a_verb_that_reads_or_changes_the_cib(line, limit, tmp_path, sho
     assert "ha.pe.view" in loaded and len(loaded) <= limit
 
 
+@pytest.mark.parametrize(
+    ("line", "limit"), [("crm_resource --locate --resource app", 255), ("crm_simulate --quiet --run", 230)]
+)
+def test_so_does_a_tool_of_pacemaker_on_a_file(line, limit, tmp_path):
+    (tmp_path / "cib.xml").write_bytes(cib(resources=primitive("app")))
+    name, *options = line.split()
+    loaded = loaded_by(f"from ha.cli import entry; entry.enter('{name}')", *options, "-x", tmp_path / "cib.xml")
+    assert "ha.pe.view" in loaded and len(loaded) <= limit
+
+
 def test_the_packages_are_maps_that_load_next_to_nothing():
     folders = (path.parent.relative_to(REPOSITORY) for path in REPOSITORY.glob("ha/**/__init__.py"))
     packages = {".".join(folder.parts) for folder in folders} - PACKAGES_OF_ONE_THING

@@ -72,9 +72,15 @@ def agent_path(
     return path
 
 
-def one_per_line(find: Callable[[Session], Iterable[str]]) -> Callable[[Session], None]:
+def _one_per_line(find: Callable[[Session], Iterable[str]]) -> Callable[[Session], None]:
     """Return the command that prints the names which `find` returns."""
     return lambda session: sys.stdout.writelines(f"{name}\n" for name in find(session))
+
+
+list_standards = _one_per_line(lambda _: STANDARDS)
+list_ocf_providers = _one_per_line(ocf_providers)
+list_alternatives = _one_per_line(alternatives)
+list_agents = _one_per_line(of_class)
 
 
 def list_options(session: Session) -> None:

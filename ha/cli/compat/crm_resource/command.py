@@ -4,24 +4,12 @@
 from __future__ import annotations
 
 import argparse
+import importlib
 import os
 from collections.abc import Callable
 from contextlib import redirect_stdout
 
 from ha import __version__
-from ha.cli.compat.crm_resource import (
-    agents,
-    constraints,
-    digests,
-    listing,
-    manual,
-    operations,
-    parameters,
-    relations,
-    restart,
-    why,
-)
-from ha.cli.compat.crm_resource.in_xml import FORMS
 from ha.cli.compat.crm_resource.session import CommandError, Session
 from ha.cli.compat.tool_options import tool_main
 from ha.cli.option_syntax import Parser
@@ -36,42 +24,42 @@ Handler = Callable[[Session], int | None]
 
 RUNS_AGENT = ("validate", "force_start", "force_stop", "force_check", "force_promote", "force_demote")
 
-COMMANDS: dict[str, Handler] = {
-    "list": listing.list_resources,
-    "list_raw": listing.list_raw,
-    "list_cts": listing.list_raw,
-    "locate": listing.locate,
-    "query_xml": listing.query_xml,
-    "query_xml_raw": listing.query_xml,
-    "list_operations": listing.list_operations,
-    "list_all_operations": listing.list_operations,
-    "constraints": relations.list_constraints,
-    "stack": relations.list_constraints,
-    "list_standards": agents.one_per_line(lambda _: agents.STANDARDS),
-    "list_ocf_providers": agents.one_per_line(agents.ocf_providers),
-    "list_ocf_alternatives": agents.one_per_line(agents.alternatives),
-    "list_agents": agents.one_per_line(agents.of_class),
-    "show_metadata": agents.show_metadata,
-    "list_options": agents.list_options,
-    "get_parameter": parameters.get_parameter,
-    "set_parameter": parameters.set_parameter,
-    "delete_parameter": parameters.delete_parameter,
-    "get_property": parameters.get_property,
-    "set_property": parameters.set_property,
-    "move": constraints.move,
-    "ban": constraints.ban,
-    "clear": constraints.clear,
-    "cleanup": operations.forget,
-    "refresh": operations.forget,
-    "delete": operations.delete,
-    "fail": operations.fail,
-    "restart": restart.restart,
-    "wait": operations.wait,
-    "why": why.why,
-    "digests": digests.digests,
-    **dict.fromkeys(RUNS_AGENT, manual.run),
+COMMANDS: dict[str, tuple[str, str]] = {
+    "list": ("listing", "list_resources"),
+    "list_raw": ("listing", "list_raw"),
+    "list_cts": ("listing", "list_raw"),
+    "locate": ("listing", "locate"),
+    "query_xml": ("listing", "query_xml"),
+    "query_xml_raw": ("listing", "query_xml"),
+    "list_operations": ("listing", "list_operations"),
+    "list_all_operations": ("listing", "list_operations"),
+    "constraints": ("relations", "list_constraints"),
+    "stack": ("relations", "list_constraints"),
+    "list_standards": ("agents", "list_standards"),
+    "list_ocf_providers": ("agents", "list_ocf_providers"),
+    "list_ocf_alternatives": ("agents", "list_alternatives"),
+    "list_agents": ("agents", "list_agents"),
+    "show_metadata": ("agents", "show_metadata"),
+    "list_options": ("agents", "list_options"),
+    "get_parameter": ("parameters", "get_parameter"),
+    "set_parameter": ("parameters", "set_parameter"),
+    "delete_parameter": ("parameters", "delete_parameter"),
+    "get_property": ("parameters", "get_property"),
+    "set_property": ("parameters", "set_property"),
+    "move": ("constraints", "move"),
+    "ban": ("constraints", "ban"),
+    "clear": ("constraints", "clear"),
+    "cleanup": ("operations", "forget"),
+    "refresh": ("operations", "forget"),
+    "delete": ("operations", "delete"),
+    "fail": ("operations", "fail"),
+    "restart": ("restart", "restart"),
+    "wait": ("operations", "wait"),
+    "why": ("why", "why"),
+    "digests": ("digests", "digests"),
+    **dict.fromkeys(RUNS_AGENT, ("manual", "run")),
 }
-"""Option -> the function that carries it out."""
+"""Option -> the module and the function that carry it out. A call loads only that module."""
 
 SILENT = (
     "set_parameter", "delete_parameter", "set_property", "move", "ban", "clear", "cleanup", "refresh", "delete", "fail",
@@ -248,6 +236,12 @@ def _refuse_empty_names(options: argparse.Namespace) -> None:
             raise CommandError(Exit.NO_SUCH_OBJECT, f"--{option} is empty: name a {option}, or leave the option out")
 
 
+def _handler(name: str) -> Handler:
+    module, function = COMMANDS[name]
+    handler: Handler = getattr(importlib.import_module(f"{__package__}.{module}"), function)
+    return handler
+
+
 def _run(options: argparse.Namespace) -> int:
     try:
         name = options.order = _checked_command(options)
@@ -257,8 +251,10 @@ def _run(options: argparse.Namespace) -> int:
             os.environ.pop("CIB_shadow", None)
         session = Session(Root.choose(options.root), options)
         if options.output_as == "xml" and name not in IN_XML:
+            from ha.cli.compat.crm_resource.in_xml import FORMS  # only XML output needs it
+
             return emit(options, options.request, [], [FORMS[name](session)])
-        code = COMMANDS[name](session) or Exit.OK
+        code = _handler(name)(session) or Exit.OK
         if options.output_as == "xml" and name in SILENT:
             return emit(options, options.request, [], session.results)
         return code

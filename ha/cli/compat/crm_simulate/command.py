@@ -21,11 +21,10 @@ from ha.cib.language.values import integer
 from ha.cli.compat.crm_simulate import report as sections
 from ha.cli.compat.crm_simulate.dot import dot_text
 from ha.cli.compat.crm_simulate.injections import inject, with_known_node
-from ha.cli.compat.crm_simulate.options import PROGRAM, BadOption, check, events_are_wanted, parser
+from ha.cli.compat.crm_simulate.options import PROGRAM, BadOption, Shown, check, events_are_wanted, parser
 from ha.cli.compat.crm_simulate.report import Report, TextReport, XmlReport
 from ha.cli.compat.crm_simulate.scores import ScoreLines
 from ha.cli.compat.crm_simulate.source import read_input, store_in_place, validate
-from ha.cli.compat.crm_simulate.status import Shown
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
 from ha.client.source.xml_input import read_file

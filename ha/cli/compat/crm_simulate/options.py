@@ -5,6 +5,8 @@ from __future__ import annotations
 
 import argparse
 
+from msgspec import Struct
+
 from ha.cib.language.xml_text import is_xml
 from ha.cli.compat.tool_options import ToolParser
 from ha.cli.render.result import add_version
@@ -17,6 +19,13 @@ _EVENTS = (
     "node_up", "node_down", "node_fail", "op_inject", "op_fail", "ticket_grant", "ticket_revoke", "ticket_standby",
     "ticket_activate",
 )  # fmt: skip
+
+
+class Shown(Struct, frozen=True, kw_only=True):
+    """The optional sections of a status, besides nodes and resources."""
+
+    attributes: bool
+    failcounts: bool
 
 
 class BadOption(ValueError):

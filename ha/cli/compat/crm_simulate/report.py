@@ -12,8 +12,7 @@ from lxml import etree
 from lxml.etree import _Element as Element
 from msgspec import Struct
 
-from ha.cli.compat.crm_simulate.options import PROGRAM
-from ha.cli.compat.crm_simulate.status import Shown, append, lines
+from ha.cli.compat.crm_simulate.options import PROGRAM, Shown
 from ha.cli.render.status_text import resource_counts
 from ha.cli.render.xml_result import XmlResult
 from ha.lib.escaping import printable
@@ -96,6 +95,8 @@ class TextReport(Report):
     def status(self, section: Section, cluster: Cluster) -> None:
         if self.quiet:
             return
+        from ha.cli.compat.crm_simulate.status import lines  # crm_mon's reports, which --quiet does not need
+
         if section is BEFORE:
             self._remarks(cluster)
         self.begin(section)
@@ -159,6 +160,8 @@ class XmlReport(Report):
             etree.SubElement(element, _tag_for(name)).text = str(amount)
 
     def status(self, section: Section, cluster: Cluster) -> None:
+        from ha.cli.compat.crm_simulate.status import append  # as in TextReport
+
         self.begin(section)
         assert self._section is not None
         append(self._section, cluster, self.shown)

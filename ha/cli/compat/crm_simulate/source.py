@@ -17,9 +17,7 @@ from ha.cib.schema import load_lenient
 from ha.cli.compat.crm_simulate.options import PROGRAM
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
-from ha.client.source.cib import open_cib, read_cib
 from ha.client.source.cib_choice import chosen_file
-from ha.client.source.file import overwrite
 from ha.client.source.xml_input import read_file
 from ha.pe.model.document import lxml_tree
 from ha.root import Root, RootError
@@ -30,7 +28,11 @@ _UNCHECKED_SCHEMAS = r"none|pacemaker-(next|3\.\d\d+|4\.\d+)"
 
 def read_input(options: argparse.Namespace) -> bytes:
     """Return the CIB that the options choose. Raises SourceError."""
-    return read_file(options.xml_file) if options.xml_file else read_cib(_root(options), PROGRAM)
+    if options.xml_file:
+        return read_file(options.xml_file)
+    from ha.client.source.cib import read_cib  # with all messages of the workers, which a file does not need
+
+    return read_cib(_root(options), PROGRAM)
 
 
 def validate(text: bytes, schema_name: str | None) -> None:
@@ -56,6 +58,9 @@ def validate(text: bytes, schema_name: str | None) -> None:
 
 def store_in_place(options: argparse.Namespace, xml: bytes, warn: Callable[[str], None]) -> None:
     """Store the outcome in --xml-file, the shadow copy or CIB_file; never in the cluster. Raises SourceError."""
+    from ha.client.source.cib import open_cib  # as in read_input
+    from ha.client.source.file import overwrite
+
     if options.xml_file:
         overwrite(Path(options.xml_file), xml)
     elif chosen_file() is None:

@@ -6,20 +6,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from lxml.etree import _Element as Element
-from msgspec import Struct
 
+from ha.cli.compat.crm_simulate.options import Shown
 from ha.cli.render.monitor import text_report, xml_report, xml_resources
 from ha.cli.render.monitor.history import shown_failures
 from ha.cli.render.status_text import status_lines
 from ha.client.source.operation_history import states_online
 from ha.pe.model.cluster import Cluster
-
-
-class Shown(Struct, frozen=True, kw_only=True):
-    """The optional sections of a status, besides nodes and resources."""
-
-    attributes: bool
-    failcounts: bool
 
 
 def lines(cluster: Cluster, shown: Shown, *, pending: bool) -> Iterator[str]:
