@@ -18,6 +18,7 @@ TO_THE_BUILT_IN_LAYER = (
     ("alpha", "ha config convert corosync --to new"),
     ("alpha", "cp new/ha.cf /etc/ha.d/ha.cf"),
     ("alpha", "ha keys generate"),
+    ("alpha", "echo n1 >/etc/ha.d/nodeinfo"),  # Its host name has a domain.
     ("alpha", "crm_attribute --name maintenance-mode --update true"),
     ("alpha", "cibadmin --query | ha config convert cib - --to new"),
     ("alpha", "cibadmin --query | ha config convert attributes - --to new"),

@@ -10,6 +10,7 @@ import subprocess
 
 import pytest
 
+from ha.admin.kit.server import FOLDER
 from tests.documents import REPOSITORY, blocks
 from tests.lab.hosts import wait_until
 from tests.machines import services
@@ -114,7 +115,8 @@ def test_after_a_killed_run_a_wrong_password_fails_and_fences_nobody():
             cluster.run("n1", f"systemd-run --unit first {COMMAND}")
             is_running = "systemctl is-active heartbeat-self-test"
             wait_until(lambda: cluster["n1"].run(is_running, check=False).returncode == 0, WHOLE_S, every=0.3)
-            cluster.run("n1", "systemctl kill --signal STOP first")
+            # Stopped during a request, it would keep this lock, and no other command's request would be served.
+            cluster.run("n1", f"flock {FOLDER} systemctl kill --signal STOP first")
             assert "a self-test runs on n1" in cluster.run("n2", f"{COMMAND} --yes; [ $? = 75 ]")
             cluster.run("n1", "systemctl kill --signal KILL first")
 
