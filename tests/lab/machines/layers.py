@@ -16,6 +16,7 @@ import sys
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 from tests.lab.hosts import SEARCH_PATH, LabError
@@ -50,19 +51,19 @@ class Image:
     def extended(self, name: str, script: str, inputs: dict[str, bytes] | None = None) -> Image:
         """Return this image after the shell script has run in it. The script finds the files `inputs` in /lab."""
         files = inputs or {}
+        sources = [self.lower_dirs.encode(), script.encode(), *files.values()]
+        return Image((cached(name, sources, partial(self.run, script, files)), *self.layers), self.debian)
 
-        def build(layer: Path) -> None:
-            for folder in ("disk", "work", "root", "lab"):
-                (layer / folder).mkdir()
-            for file, content in files.items():
-                (layer / "lab" / file).write_bytes(content)
-            namespaces = ["unshare", "--mount", "--uts", "--ipc", "--pid", "--fork", "--kill-child"]
-            run_logged([*namespaces, *ENTER_ROOT, "build", self.lower_dirs, layer, layer / "lab", script], layer)
-            for file in files:
-                (layer / "lab" / file).unlink()
-
-        layer = cached(name, [self.lower_dirs.encode(), script.encode(), *files.values()], build)
-        return Image((layer, *self.layers), self.debian)
+    def run(self, script: str, files: dict[str, bytes], layer: Path) -> None:
+        """Run the script on this image, with the machine's network. The empty folder `layer` gets its changes."""
+        for folder in ("disk", "work", "root", "lab"):
+            (layer / folder).mkdir()
+        for file, content in files.items():
+            (layer / "lab" / file).write_bytes(content)
+        namespaces = ["unshare", "--mount", "--uts", "--ipc", "--pid", "--fork", "--kill-child"]
+        run_logged([*namespaces, *ENTER_ROOT, "build", self.lower_dirs, layer, layer / "lab", script], layer)
+        for file in files:
+            (layer / "lab" / file).unlink()
 
 
 def cached(name: str, sources: list[bytes], build: Callable[[Path], None]) -> Path:
