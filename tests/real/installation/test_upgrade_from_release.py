@@ -88,14 +88,15 @@ def upgrade(c, node):
     c.settle()
 
 
-def check_status(c, node, release, earlier):
+def check_status(c, node, release, earlier, unmanaged):
     """The status passes its check, and names the nodes that still run the earlier release."""
     status = json.loads(c.run(node, "ha", "status", "--check", "--output-as", "json").stdout)
     assert [each["name"] for each in status["nodes"] if each["release"] == release] == earlier
     unchecked = [text for text in status["unchecked"] if f"on {', '.join(earlier)} cannot be checked" in text]
     assert bool(unchecked) is (bool(earlier) and release in WITHOUT_VOTE_REPORTS)
     assert any("workers" in text for text in unchecked) is (bool(earlier) and release in WITHOUT_NODE_REPORTS)
-    assert not [each for each in status["problems"] if each.get("check") == "readiness"]
+    not_ready = [each for each in status["problems"] if each.get("check") == "readiness"]
+    assert not [each for each in not_ready if set(unmanaged).isdisjoint(each["subjects"])]
 
 
 def set_managed(c, names, value):
@@ -171,7 +172,7 @@ def test_no_resource_is_restarted(installation, monkeypatch, release, dc_first):
         for node in sorted(c.layout.nodes, key=lambda node: node == dc, reverse=dc_first):
             upgrade(c, node)
             earlier.remove(node)
-            check_status(c, node, release, earlier)
+            check_status(c, node, release, earlier, RESTARTED_BY_0_1_0 if must_unmanage else ())
         if must_unmanage:
             set_managed(c, RESTARTED_BY_0_1_0, "true")
         for recheck in range(3):
