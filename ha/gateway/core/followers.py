@@ -24,6 +24,8 @@ from ha.stonith.msg import FenceEvent
 MAX_UNSENT_EVENTS = 16
 VERSION_INTERVAL_MS = 100
 """The shortest time between two notifications that make a client read the whole CIB."""
+REREAD_BYTES_PER_MS, MAX_VERSION_INTERVAL_MS = 200, 10_000
+"""That time grows with the CIB. A large cluster's transitions are longer too, so the cost would be quadratic."""
 HISTORY_POLL_MS = 1_000
 CIB_TIMER, HISTORY_TIMER = "follow-cib", "follow-history"
 FENCED, HISTORY_CHANGED = "st_notify_fence", "st_notify_history"
@@ -71,7 +73,8 @@ class CibFollowers:
 
     def _notify_later(self, session: LocalSession) -> None:
         if not self._behind:
-            self._outbox.arm_in(CIB_TIMER, VERSION_INTERVAL_MS)
+            interval_ms = max(VERSION_INTERVAL_MS, session.largest_message_bytes // REREAD_BYTES_PER_MS)
+            self._outbox.arm_in(CIB_TIMER, min(interval_ms, MAX_VERSION_INTERVAL_MS))
         self._behind[session] = None
 
 

@@ -34,6 +34,8 @@ class LocalSession(Session):
         self.fence_events: set[str] = set()
         """The fencer's notifications that the client has asked for."""
         self.unsent_bytes = 0
+        self.largest_message_bytes = 0
+        """For a client that follows the CIB, this is the size of the CIB as it reads it."""
         self._outbox = outbox
         self._reader = RequestReader()
         self._dialect = Dialect.COMPRESSING
@@ -86,6 +88,7 @@ class LocalSession(Session):
             return
         text = etree.tostring(message, encoding="utf-8")
         self.unsent_bytes += len(text)
+        self.largest_message_bytes = max(self.largest_message_bytes, len(text))
         self._unsent.append(Transmit(self.caller.connection, Outgoing(self._dialect, message_id, text), is_event))
         if len(self._unsent) == 1:
             self._transmit()

@@ -137,6 +137,23 @@ def test_root_gets_each_patch_and_other_users_only_the_version(world):
     assert [each.tag for each in patch] == ["version"] and patch[0][0].get("epoch") == world.cib().get("epoch")
 
 
+@pytest.mark.parametrize(("size", "before_ms", "after_ms"), [(400_000, 2_000, 2_100), (3_000_000, 9_999, 10_000)])
+def test_the_reader_of_a_large_cib_is_notified_less_often(world, size, before_ms, after_ms):
+    pairs = "".join(f'<nvpair id="p{n}" name="p{n}" value="{"x" * 10_000}"/>' for n in range(size // 10_000))
+    defaults = f'<rsc_defaults><meta_attributes id="large">{pairs}</meta_attributes></rsc_defaults>'
+    world.configure(f"<cib><configuration>{defaults}</configuration></cib>")
+    alice = world.connect("cib_ro", uid=ALICE)
+    for request in (QUERY.format(""), FOLLOW):
+        alice.ask(request)
+    world.wait(followers.MAX_VERSION_INTERVAL_MS)
+    del alice.events[:]
+    add_resource(world, "one")
+    world.wait(before_ms)
+    assert alice.events == []
+    world.wait(after_ms - before_ms)
+    assert len(alice.events) == 1
+
+
 def test_a_follower_that_falls_behind_gets_the_version_instead_of_a_long_queue(world, monkeypatch):
     monkeypatch.setattr(followers, "MAX_UNSENT_EVENTS", 2)
     program = world.connect("cib_ro")
