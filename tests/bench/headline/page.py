@@ -53,7 +53,7 @@ OTHER_BENCHMARKS = {
     ),
     "Processor time of an idle node with its background checks, and of `ha status`": ("idle_cost",),
     "Messages between nodes; reads and writes of the CIB": ("heartbeat_messages", "cib_reads", "cib_writes"),
-    "Growth with the size of the input": ("scheduler", "growth", "conversion"),
+    "Growth with the size of the input": ("scheduler", "growth", "growth_on_hosts", "conversion"),
     "Commands, the console and rehearsals": ("tool_start", "yaml_form", "web", "rehearsal"),
 }  # fmt: skip
 
