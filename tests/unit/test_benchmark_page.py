@@ -68,22 +68,25 @@ def client_figures(gaps_s, fence_s):
     return {"power cut": cuts, "versions": {"nginx": "1.0"}, **others}
 
 
-def test_a_section_of_cases_needs_them_all_and_subtracts_each_fence_agent(tmp_path):
+def test_a_section_of_cases_needs_them_all_and_gives_gaps_with_and_without_the_fence_agent(tmp_path):
     results = Results(tmp_path)
     by_product = {"ours": client_figures([4.0, 2.5, 2.0], 0.5), "pacemaker": client_figures([11.0], 1.0)}
+    by_product["vm"] = client_figures([16.5], 0.5)
     for job in jobs("clients"):
         assert results.load_whole("clients") is None
         results.save(job, Result("One machine.", by_product.get(job.split(".")[-1], client_figures([20.0], None))))
     page = render_pages({"clients": results.load_whole("clients")})[HEADLINE_PAGE]
     assert "|  | Heartbeat | Pacemaker | Ratio | Patroni | Ratio |" in page
-    assert "without the fence agent | 2.00 s | 10.0 s | 0.20 | 20.0 s | 0.10 |" in page
-    assert "was the DC | 3.50 s | 10.0 s | 0.35 |" in page
+    assert "**Power cut**: gap | 2.50 s | 11.0 s | 0.23 | 20.0 s | 0.12 |" in page
+    assert "without the fence agent's time | 2.00 s | 10.0 s | 0.20 | 20.0 s | 0.10 |" in page
+    assert "`profile vm` | 16.5 s | 11.0 s | 1.50 |" in page
+    assert "was the DC | 4.00 s | 11.0 s | 0.36 |" in page
     assert "| 3 of 2,000 |" in page and page.count("One machine.") == 1
 
 
 def test_a_name_selects_a_section_or_some_of_its_cases():
     assert jobs("idle") == ["idle"]
-    assert jobs("clients.mariadb") == ["clients.mariadb.ours", "clients.mariadb.pacemaker"]
+    assert jobs("clients.mariadb") == ["clients.mariadb.ours", "clients.mariadb.vm", "clients.mariadb.pacemaker"]
     assert jobs("clients.proxy.keepalived") == ["clients.proxy.keepalived"]
     assert jobs("clients.maria") == jobs("idle.ours") == []
 

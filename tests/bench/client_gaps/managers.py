@@ -47,6 +47,7 @@ class Recipe(NamedTuple):
 class Heartbeat(Contender):
     settle_s = 75
     """A node tests its fence devices a minute after its start, and then hourly. That must not count as every 30 s."""
+    profile = "default"
 
     def __init__(self, cluster: Cluster, recipe: Recipe) -> None:
         self.machines, self._cluster, self._recipe = cluster.machines, cluster, recipe
@@ -61,7 +62,8 @@ class Heartbeat(Contender):
     def start(self, *, slow_timeouts: bool) -> None:
         self._cluster.create("heartbeat")
         if not slow_timeouts:
-            self._cluster.run_on_all("sed -i -E '/^(deadtime|initdead) /d' /etc/ha.d/ha.cf")
+            edits = f"-e '/^(deadtime|initdead|profile) /d' -e '1a profile {self.profile}'"
+            self._cluster.run_on_all(f"sed -i -E {edits} /etc/ha.d/ha.cf")
         self._cluster.start("heartbeat")
         self._cluster.await_nodes(self._cluster.nodes)
 
@@ -101,6 +103,12 @@ class Heartbeat(Contender):
     def take_back(self, name: str) -> None:
         self._cluster.await_nodes(self._cluster.nodes)
         self._await_healthy()
+
+
+class HeartbeatForGuests(Heartbeat):
+    """Has `profile vm`, as in the tutorial. Only its power cuts are published."""
+
+    profile = "vm"
 
 
 class Pacemaker(Heartbeat):

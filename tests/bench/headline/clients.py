@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from tests.bench.client_gaps import keepalived, managers, measurement, patroni
 from tests.bench.client_gaps.measurement import POWER_CUT, RETURN, SWITCHOVER, Contender, Pace
-from tests.bench.headline.section import STACKS, Row, Run, Section
+from tests.bench.headline.section import Row, Run, Section
 from tests.lab.machines.machine import Machine
 from tests.lab.writing_client import MOST_WAITING
 from tests.machines import mariadb_recipe, postgresql_recipe, proxy_recipe
@@ -61,9 +61,9 @@ SUBJECTS = {
         "The recipe is [MariaDB](howto/mariadb.md). Its client's `read_timeout` releases a waiting client.",
     ),
 }
-MANAGERS = dict(zip(STACKS, (managers.Heartbeat, managers.Pacemaker), strict=True))
+MANAGERS = {"ours": managers.Heartbeat, "vm": managers.HeartbeatForGuests, "pacemaker": managers.Pacemaker}
 CASES = tuple(
-    f"{name}.{product}" for name, each in SUBJECTS.items() for product in (*STACKS, each.rival.lower()) if product
+    f"{name}.{product}" for name, each in SUBJECTS.items() for product in (*MANAGERS, each.rival.lower()) if product
 )
 
 
@@ -81,13 +81,18 @@ def measure(run: Run) -> dict:
         start = functools.partial(managers.running, MANAGERS[product], subject.recipe, slow_timeouts=run.quick)
     with start() as contender:
         run.progress("the service runs")
-        rounds, idle_s = (1, 1) if run.quick else (ROUNDS, measurement.IDLE_S)
+        rounds = 1 if run.quick else ROUNDS
+        idle_s = 1 if run.quick or product == "vm" else measurement.IDLE_S
         versions = _versions(contender.machines["n1"])
         return measurement.measure(contender, subject.pace, rounds, idle_s, run.progress) | {"versions": versions}
 
 
 def _gaps_s(figures: dict, *, only_dc: bool = False) -> list[float]:
-    return [cut["gap"] - (cut["fence agent"] or 0) for cut in figures[POWER_CUT] if cut["dc"] or not only_dc]
+    return [cut["gap"] for cut in figures[POWER_CUT] if cut["dc"] or not only_dc]
+
+
+def _gaps_without_agent_s(figures: dict) -> list[float]:
+    return [cut["gap"] - (cut["fence agent"] or 0) for cut in figures[POWER_CUT]]
 
 
 def _median(samples: list[float | None]) -> float | None:
@@ -98,15 +103,16 @@ def _of_cuts(key: str, figures: dict) -> list[float | None]:
     return [cut[key] for cut in figures[POWER_CUT]]
 
 
+WITH_PROFILE_VM = "**Power cut** with `profile vm`"
 ROWS: dict[str, tuple[Callable[[dict], float | str | None], str]] = {
-    "**Power cut**: gap without the fence agent": (lambda each: _median(_gaps_s(each)), "s"),
+    "**Power cut**: gap": (lambda each: _median(_gaps_s(each)), "s"),
     "The same, the shortest sample": (lambda each: min(_gaps_s(each)), "s"),
     "The same, the longest sample": (lambda each: max(_gaps_s(each)), "s"),
     "The same, when the host was the DC": (lambda each: _median(_gaps_s(each, only_dc=True)), "s"),
-    "The fence agent's own time": (lambda each: _median(_of_cuts("fence agent", each)), "s"),
-    "The whole gap": (lambda each: _median(_of_cuts("gap", each)), "s"),
+    "The same, without the fence agent's time": (lambda each: _median(_gaps_without_agent_s(each)), "s"),
     "Longest time until a waiting client is released": (lambda each: max(_of_cuts("release", each)), "s"),
     "Longest gap while the host returns": (lambda each: max(each[RETURN]), "s"),
+    WITH_PROFILE_VM: (lambda each: _median(_gaps_s(each)), "s"),
     "**Switchover**: gap": (lambda each: _median(each[SWITCHOVER]), "s"),
     "The same, the longest switchover": (lambda each: max(each[SWITCHOVER]), "s"),
     "**Lost writes**": (lambda each: f"{each['lost']} of {each['writes']:,}", ""),
@@ -119,7 +125,8 @@ def _table(name: str, figures: dict) -> list[Row]:
     return [
         Row(
             label,
-            *(figure(figures[f"{name}.{stack}"]) for stack in STACKS),
+            figure(figures[f"{name}.{'vm' if label == WITH_PROFILE_VM else 'ours'}"]),
+            figure(figures[f"{name}.pacemaker"]),
             unit,
             (rival, figure(figures[f"{name}.{rival.lower()}"])) if rival else None,
         )
@@ -136,8 +143,9 @@ def describe(figures: dict) -> list[str | list[Row]]:
         "database, with the timeouts of the recipe's page. A gap is the longest time between two acknowledged writes, "
         f"so it includes that interval. Figures are medians of {rounds} rounds of a switchover and a power cut of the "
         "primary's host, unless a row says otherwise. A gap can differ by some tenths of a second between runs.",
-        "All products have their default timeouts. Heartbeat and Pacemaker run the same recipe and agents, and both "
-        "fence. **The fence agent's run time is subtracted from the gap of both, so add that of your own device.** "
+        "All products have their default timeouts, except in the row for `profile vm`, with which Heartbeat waits 15 s "
+        "for a silent node. Heartbeat and Pacemaker run the same recipe and agents, and both fence. **Their gaps "
+        "include the fence agent's run time, and your device may be slower.** "
         "keepalived and Patroni do not fence. Disks are in memory and the databases are nearly empty, so a busy "
         "database takes longer under every product.",
         "A waiting client has sent its request before the power cut. The idle cost is the processor time of the whole "
