@@ -41,9 +41,9 @@ def reader(cluster: Cluster, changes: dict[str, str] | None = None) -> Reader:
     return Reader(cluster.nodes, partial(cluster.run, timeout_s=ROLL_TIMEOUT_S), _FILES, _BACKENDS | (changes or {}))
 
 
-def prepare(cluster: Cluster) -> None:
+def prepare(cluster: Cluster, changes: dict[str, str] | None = None) -> None:
     """Configure nginx on every node, and leave it stopped. This needs no cluster manager."""
-    reader(cluster).follow(section(PAGE, "Prepare nginx", "Add the address"))
+    reader(cluster, changes).follow(section(PAGE, "Prepare nginx", "Add the address"))
 
 
 def configuration() -> str:

@@ -54,8 +54,10 @@ resources:
 """
 MISNAMED = "ocf", "heartbeat", "Address", {"adress": f"{CLIENT_NET}.101"}
 UNSTOPPABLE = "ocf", "test", "failing", {"fails": "start,stop"}
-FILL_RUN = "while [ -e /run/filling ]; do head -c 1M /dev/zero >>/run/filler; sleep 0.05; done; rm /run/filler"
-"""Takes any space that becomes free, as a runaway log does."""
+FILL_RUN = """touch /run/filling && mount -o remount,size=$(($(df --output=used /run | tail -1) + 1024))k /run &&
+while [ -e /run/filling ]; do head -c 1M /dev/zero >>/run/filler; sleep 0.05; done
+rm /run/filler; mount -o remount,size=256m /run"""
+"""Takes any space that becomes free, as a runaway log does, until /run/filling is removed."""
 
 
 class UsedSite:
@@ -128,8 +130,7 @@ class Round:
 
     def fill_run(self) -> str:
         machine = self._machine()
-        shrink = "mount -o remount,size=$(($(df --output=used /run | tail -1) + 1024))k /run"
-        self._spawn(machine, f"touch /run/filling && {shrink} && {FILL_RUN}; mount -o remount,size=256m /run")
+        self._spawn(machine, FILL_RUN)
         self.repairs.callback(self._spawn, machine, "rm -f /run/filling")
         self.full.add(machine.name)
         return f"/run is full on {machine}"
