@@ -75,11 +75,12 @@ class WorkerWatch:
                 continue
             for process in processes:
                 try:
-                    title = " ".join(process.command).strip()
+                    command = process.command
                     memory = re.search(r"RssAnon:\s+(\d+)", Path(f"/proc/{process.pid}/status").read_text())
                     open_files = len(os.listdir(f"/proc/{process.pid}/fd"))
                 except OSError:  # The process has ended.
                     continue
+                title = f"ha-mgmtd {node}" if "ha.mgmtd" in command else " ".join(command).strip()
                 if title.startswith("ha-") and memory:
                     yield Worker(title, process.pid), Usage(int(memory[1]), open_files)
 
