@@ -34,13 +34,16 @@ EnvironmentFile=/etc/{name}/{name}.conf
 ExecStart=systemd-socket-activate --listen $PORT cat /etc/{name}/{name}.conf
 """
 REHEARSAL = """/usr/lib/ha/bin/python -c '
-from unittest import mock
+from msgspec.structs import replace
+from ha.client.forecast import stored
 from ha.client.rehearsal import background
 from ha.root import Root
-with mock.patch.object(background.stored, "load", return_value=None):
-    assert background.refresh(Root.choose()) > background.RETRY_S, "the DC is busy"
+root = Root.choose()
+stored.store(root, replace(stored.load(root), settings_digest="outdated"))
+background.refresh(root)
+assert stored.load(root).settings_digest != "outdated"
 '"""
-"""What toolsd calls, except that the stored forecast never fits."""
+"""Makes the stored forecast outdated, and replaces it as toolsd does."""
 PACEMAKER_STATUS = "crm_mon.before-ha --output-as xml"
 READS = 10
 TICK_S = 1 / os.sysconf("SC_CLK_TCK")

@@ -20,11 +20,11 @@ from tests.lab.machines.layers import CACHE
 
 PREREQUISITES = f"""apt-get update
 {images.INSTALL} --no-install-recommends python3 python3-venv make gcc libc6-dev
-useradd --create-home user"""
+useradd --create-home --home-dir /srv/user user"""
 TRIAL = """
 ln -s fd/0 /dev/stdin && ln -s fd/1 /dev/stdout && ln -s fd/2 /dev/stderr
-mkdir /home/user/heartbeat && cd /home/user/heartbeat && tar -xf /lab/source.tar && chown -R user: .
-setpriv --reuid user --regid user --init-groups env HOME=/home/user PATH=/usr/bin:/bin sh -c 'make demo && make test'
+mkdir /srv/user/heartbeat && cd /srv/user/heartbeat && tar -xf /lab/source.tar && chown -R user: .
+setpriv --reuid user --regid user --init-groups env HOME=/srv/user PATH=/usr/bin:/bin sh -c 'make demo && make test'
 """
 
 
