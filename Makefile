@@ -29,7 +29,7 @@ DEB_PYTHON ?= /usr/bin/python3
 DIST ?= dist
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo docs lint lint-scripts check test test-simulated test-long test-peers test-machines test-twins test-extra twins record-twins release-check minimum sim lab shells bench benchmarks conformance compiled fuzz chaos database-chaos lock deb rpm srpm install uninstall clean
+.PHONY: help setup demo docs lint lint-scripts check test test-simulated test-long test-peers test-machines test-twins test-extra twins record-twins release-check minimum sim lab shells bench benchmarks conformance compiled fuzz chaos lock deb rpm srpm install uninstall clean
 
 # A line that begins with "##" is printed as it stands, and a target with its description.
 help:
@@ -165,7 +165,3 @@ chaos: setup ## random faults and mistakes: lab hosts with fencing (as root), el
 	$(BIN)/python -m tests.real.programs.used_host_chaos --minutes $$half --layer both; \
 	else $(BIN)/python -m tests.real.programs.chaos --minutes $(MINUTES); fi
 
-database-chaos: setup ## as root: random faults on each database, on three nodes and on two: make database-chaos MINUTES=45 (each)
-	@status=0; for database in postgresql mariadb; do for nodes in 3 2; do \
-	$(BIN)/python -m tests.real.programs.database_chaos $$database --nodes $$nodes --minutes $(MINUTES) --keep-going || status=1; \
-	done; done; exit $$status
