@@ -20,6 +20,7 @@ import ctypes
 import fcntl
 import json
 import os
+import re
 import shlex
 import shutil
 import signal
@@ -307,6 +308,14 @@ class Host:
 
     def read(self, path) -> str:
         return self.path(path).read_text(errors="replace")
+
+    def has_address(self, address: str) -> bool:
+        """This starts no process, so that polling disturbs nothing."""
+        try:
+            routes = Path(f"/proc/{self.init}/net/fib_trie").read_text()
+        except (FileNotFoundError, ProcessLookupError):  # The host is off.
+            return False
+        return re.search(rf" {re.escape(address)}\n +/32 host LOCAL", routes) is not None
 
     # -- processes -----------------------------------------------------------
 

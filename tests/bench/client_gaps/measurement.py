@@ -63,8 +63,8 @@ class Contender(ABC):
 
 
 def holder(machines: Machines, address: str) -> str:
-    """Return the one machine that has the address, or "". No process is started, so that polling disturbs nothing."""
-    names = [each.name for each in machines.on() if f"-- {address}\n" in each.read("/proc/1/net/fib_trie")]
+    """Return the one machine that has the address, or ""."""
+    names = [each.name for each in machines.on() if each.has_address(address)]
     return names[0] if len(names) == 1 else ""
 
 

@@ -12,7 +12,6 @@ from pathlib import Path
 from typing import NamedTuple
 
 from tests.lab.hosts import now
-from tests.lab.machines.machine import Machine
 from tests.real.programs.database_chaos.site import QUERY_TIMEOUT_S, Site, time_of_day
 from tests.real.programs.endurance import growth
 from tests.real.programs.endurance.growth import Usage
@@ -24,14 +23,6 @@ JUDGED_LIFE_S = 3600
 SCRAPE = "curl --silent --fail --output /dev/null http://127.0.0.1:5560/metrics"
 
 
-def has_address(machine: Machine, address: str) -> bool:
-    try:
-        routes = Path(f"/proc/{machine.init}/net/fib_trie").read_text()
-    except (FileNotFoundError, ProcessLookupError):  # The machine is off.
-        return False
-    return re.search(rf" {re.escape(address)}\n +/32 host LOCAL", routes) is not None
-
-
 class AddressWatch:
     def __init__(self, site: Site) -> None:
         self.duplicates: list[str] = []
@@ -40,9 +31,9 @@ class AddressWatch:
     def watch_until(self, ending: threading.Event) -> None:
         while not ending.wait(ADDRESSES_EVERY_S):
             for address in ADDRESSES:
-                holders = [each for each in self._machines if has_address(each, address)]
+                holders = [each for each in self._machines if each.has_address(address)]
                 # The address may have moved between two looks, so the first holder must still have it.
-                if len(holders) > 1 and has_address(holders[0], address):
+                if len(holders) > 1 and holders[0].has_address(address):
                     self.duplicates.append(f"{address} was on {holders} at {time_of_day()}")
 
 
