@@ -335,6 +335,15 @@ class Host:
                         found.append(p)
         return sorted(found, key=lambda p: p.pid)
 
+    def commands(self, *names) -> list[list[str]]:
+        """Return the command lines of those processes. One that has just ended does not hide the others."""
+        found = []
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # The host is off.
+            for process in self.processes(*names):
+                with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                    found.append(process.command)
+        return found
+
     def memory(self, *names) -> Memory:
         m, pages = Memory(), set()
         for p in self.processes(*names):

@@ -273,9 +273,7 @@ class Faults:
 
 
 def _migrates(host: Any) -> bool:
-    with contextlib.suppress(OSError):  # a process has just ended
-        return any("migrate" in process.command for process in host.processes("virsh"))
-    return False
+    return any("migrate" in command for command in host.commands("virsh"))
 
 
 @contextlib.contextmanager

@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import shutil
 from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
@@ -264,10 +263,8 @@ GRANT ALL ON numbers TO client;
         return client_protocols.PostgreSQL(f"{login} {timeouts}")
 
     def takes_writes(self, host: Any) -> bool:
-        """Only a primary has a walwriter. Tolerate a process or a host that has just gone away."""
-        with contextlib.suppress(OSError):
-            return any(": walwriter" in " ".join(process.command) for process in host.processes(self.process))
-        return False
+        """Only a primary has a walwriter."""
+        return any(": walwriter" in " ".join(command) for command in host.commands(self.process))
 
     def numbers(self, host: Any) -> set[int]:
         return set(map(int, self._ask(host, "SELECT number FROM numbers").split()))
