@@ -10,6 +10,7 @@ import pytest
 from lxml import etree
 
 from ha.cli.compat import crm_resource
+from ha.cli.compat.crm_resource import command
 from ha.client.editing import failures
 from tests.unit.cli.contract import CIB
 from tests.unit.pe.small_cib import cib, primitive, running
@@ -150,3 +151,7 @@ def test_a_cleanup_probes_a_resource_that_is_blocked_because_it_ran_twice(
     text = cib(resources=resources, history=[running(name, node) for name in ("db", "web") for node in ("n1", "n2")])
     asked = requests_of(arguments, text, file, monkeypatch)
     assert [each.resource_id for each in asked if not each.only_failed] == refreshed
+
+
+def test_each_command_names_a_function_that_exists() -> None:
+    assert [name for name in command.COMMANDS if not callable(command._handler(name))] == []
