@@ -34,7 +34,7 @@ IN_OPERATION = "ha_check"
 """The meta attribute of an operation that holds the encoded check."""
 IN_OPERATION_WITH_HTTP_KEYS = "ha_http_check"
 """It takes the place of IN_OPERATION for a check with one of HTTP_KEYS."""
-OPERATION_ATTRIBUTES = (IN_OPERATION, IN_OPERATION_WITH_HTTP_KEYS)
+OPERATION_ATTRIBUTES: tuple[str, ...] = (IN_OPERATION, IN_OPERATION_WITH_HTTP_KEYS)
 DEFAULT_TIMEOUT_MS = RESOURCE_META["check-timeout"].default_ms
 DEFAULT_FAILURES = int(RESOURCE_META["check-failures"].default)
 MAX_TIMEOUT_MS = 3_600_000
