@@ -185,6 +185,9 @@ class Agent:
             self._memory.record(WITHOUT_WAL, True)  # If this fails, the next monitor acts at once.
             self._replica.follow_promoted(node)
         self._memory.record(WITHOUT_WAL, False)
+        # The score from the election would promise a failover, although the new primary commits alone.
+        if node != self._cluster.node and node in self._cluster.sole_copies():
+            self._replica.join(may_rewind=False)
 
     def _after_start(self) -> None:
         is_primary, state = self._checked_role()

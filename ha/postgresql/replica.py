@@ -325,8 +325,9 @@ class Replica:
         self._wal.open_archive(SEGMENTS, RESTORE_LIMIT_S)  # The primary may have removed the WAL that the server lacks.
         cause = refusal or f"see {self._server.log}; {COPY}"
         reason = f"the replica receives no WAL: it cannot follow {primary}: {cause}"
-        can_be_promoted = self._server.phase() != STARTING and self.has_streamed()
-        return Rating(Score.BEHIND if can_be_promoted else None, reason)
+        if self._server.phase() == STARTING or not self.has_streamed():
+            return Rating(None, reason)
+        return Rating(Score.NO_FAILOVER if primary in self._cluster.sole_copies() else Score.BEHIND, reason)
 
     def _apply_for_promotion(self, survey: Survey) -> Rating:
         cluster = self._cluster

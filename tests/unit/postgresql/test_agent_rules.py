@@ -255,6 +255,25 @@ def test_the_mark_stays_while_the_replica_lacks_the_earlier_commits():
     assert manager.world.marks == {"n1"} and manager.world.scores["n2"] == Score.NO_FAILOVER
 
 
+@pytest.mark.parametrize("returning", ["n1", "n2"])
+def test_a_replica_that_cannot_follow_the_marked_primary_promises_no_failover(returning):
+    """The status counts on a positive score, so that must end before the replica's next monitor."""
+    manager = running_cluster(2)
+    world = manager.world
+    manager.banned.add("n2")
+    manager.run(10)
+    if returning == "n1":
+        world["n1"].power_off()
+        manager.banned.clear()
+        manager.run(30)
+    world["n1"].is_on = True
+    manager.banned.clear()
+    world["n1"].refuses_replication = True
+    manager.settle()
+    assert manager.primary == "n1" and world.marks == {"n1"} and world.scores["n2"] == Score.NO_FAILOVER
+    assert "cannot follow n1" in manager.monitor("n2").reason
+
+
 def test_no_other_server_is_promoted_without_the_marked_one():
     manager = running_cluster(2)
     world = manager.world

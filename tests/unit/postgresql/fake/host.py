@@ -66,6 +66,8 @@ class Host:
         self.stalled_until = 0
         """Until this time, the replica stays connected, but no WAL arrives."""
         self.refuses_agent = self.refuses_peers = self.has_no_free_connection = self.rejects_queries = False
+        self.refuses_replication = False
+        """pg_hba.conf admits the peers' queries, but lacks the line for their replication."""
         self.is_disk_full = self.is_run_full = False
         self.has_syntax_error = self.archiver_hangs = self.restore_hangs = False
 

@@ -219,7 +219,7 @@ class Postmaster:
 
     def _connect(self, source):
         self.has_asked_for_wal = True
-        if not (source and source is not self and source.admits_peer(self.host)):
+        if not (source and source is not self and source.admits_peer(self.host)) or source.host.refuses_replication:
             return
         slot = self.setting("primary_slot_name")
         if source.host.system == self.host.system and source.timeline >= self.timeline:
