@@ -26,6 +26,8 @@ DISK_BYTES = 96 << 20
 TIMEOUT_S = 1_200
 POLL_S = 15
 """Each `ha status` takes seconds of an emulated processor."""
+CLOCKS_DIFFER = "clocks-differ"
+"""The guests' clocks run slowly, and a boot sets one to the host's time. So this warning is true, and is accepted."""
 
 FILES = {
     "exports": ">/etc/exports",
@@ -108,7 +110,10 @@ class Cluster:
         """Wait until the cluster is idle, and return the codes of the status's problems."""
         status = json.loads(self.guests.run(self.online[0], IDLE_STATUS))
         print(f"{status['verdict']}: {[each['text'] for each in status['problems']]}")
-        return [each["code"] for each in status["problems"]] + ["busy"] * (status["verdict"] == "busy")
+        codes = [each["code"] for each in status["problems"]]
+        if CLOCKS_DIFFER in codes:
+            self.run(self.online[0], f"ha problem accept {CLOCKS_DIFFER}")
+        return codes + ["busy"] * (status["verdict"] == "busy")
 
     def wait(self, condition: Callable[[], object], what: str) -> None:
         wait_until(condition, TIMEOUT_S, every=POLL_S, what=what)
