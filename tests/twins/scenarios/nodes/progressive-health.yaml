@@ -14,4 +14,5 @@ steps: |
   n1$ crm_standby -N n1 -v on
 
   n1$ crm_standby -N n1 -D
+
   n2$ attrd_updater -n '#health-fan' -U green
