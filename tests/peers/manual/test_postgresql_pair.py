@@ -159,7 +159,7 @@ def test_pgsqlms_keeps_its_primary_until_the_replica_returns(fencing: str) -> No
         database.lose(database.replica, fencing)
         database.assert_writes_block([database.primary], until=after(MONITOR_TIMEOUT_S))
         database.end_fencing(database.primary, fencing)
-        database.replicated.at_rest()  # or the fencing, which has only just resumed, would cut the power again
+        database.replicated.settle()  # or the fencing, which has only just resumed, would cut the power again
         database.replicated.power_on(database.replica)
         database.await_synchronous_replica()
         database.assert_primary_is_undisturbed()
