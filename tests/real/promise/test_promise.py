@@ -10,6 +10,12 @@ from tests.real.promise.commands import Command
 from tests.real.promise.corrections import CORRECTIONS
 
 
+def describe_breaks(breaks, found):
+    lines = [f"{call}: release {release} had `{fact}`" for release, call, fact in breaks]
+    lines += [f"{call} now has {sorted(found.get(call, ()))}" for call in sorted({call for _, call, _ in breaks})]
+    return "\n".join([*lines, "If the earlier answer was wrong, add the reason to tests/real/promise/corrections.py."])
+
+
 @pytest.mark.heavy
 @pytest.mark.parametrize("part", script.PARTS)
 def test_a_program_of_an_earlier_release_gets_its_answers(part):
@@ -20,7 +26,7 @@ def test_a_program_of_an_earlier_release_gets_its_answers(part):
         for call, fact in recordings.differences(recordings.load(release, part), found)
     ]
     breaks = [each for each in lost if not any(correction.explains(*each) for correction in CORRECTIONS)]
-    assert not breaks, "\n".join(f"{call}: release {release} had `{fact}`" for release, call, fact in breaks)
+    assert not breaks, describe_breaks(breaks, found)
     needless = [each for each in CORRECTIONS if each.call in found and not any(each.explains(*x) for x in lost)]
     assert not needless, "the list of corrections names a difference that does not exist"
 
