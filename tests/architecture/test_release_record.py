@@ -29,7 +29,7 @@ def checked():
     yield
     assert not is_broken()
 
-def test_good(): pass
+def test_good(): pass  # It runs again, because it may have spoiled the fixture whose teardown fails.
 def test_bad(): assert not is_broken()
 def test_bad_teardown(checked): pass
 def test_skipped():
@@ -52,10 +52,11 @@ def call(folder, *options):
 )
 def test_a_second_call_runs_only_what_has_not_passed(tmp_path, options, not_reached):
     (tmp_path / "test_it.py").write_text(TESTS)
+    (tmp_path / "test_another.py").write_text(TESTS.partition("def test_good")[0] + "def test_elsewhere(): pass")
     (tmp_path / "broken").touch()
     assert call(tmp_path, *options)[0] != 0
     (tmp_path / "broken").unlink()
-    assert call(tmp_path, *options) == (0, ["bad", "bad_teardown", "skipped", "killed", *not_reached])
+    assert call(tmp_path, *options) == (0, ["good", "bad", "bad_teardown", "skipped", "killed", *not_reached])
     assert call(tmp_path, *options) == (0, [])
     assert {entry.commit for entry in Record(tmp_path / "record", "tests").entries()} == {current_commit()}
 
@@ -105,6 +106,7 @@ NOTHING_LEFT = [*CONTINUED, (200, "c3", WHOLE_PART, BEGAN), (200, "c3", WHOLE_PA
         (INTERRUPTED, "real has NOT passed after 5 min: 2 passed, 1 failed"),
         (CONTINUED, "real passed in 7 min, on c2 (1 test), c1 (2 tests)"),
         (NOTHING_LEFT, "real passed in 7 min, on c2 (1 test), c1 (2 tests)"),
+        ([*INTERRUPTED, (6, "c1", WHOLE_PART, PASSED)], "real has NOT passed after 6 min: 2 passed, 1 failed"),
         ([*CONTINUED, (99, "c3", WHOLE_PART, BEGAN)], "real has NOT passed after 7 min: 3 passed, 0 failed"),
     ],
 )

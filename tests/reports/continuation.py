@@ -43,6 +43,7 @@ class Recorder:
     def __init__(self, record: Record, passed_before: list[str]) -> None:
         self._record, self._passed_before = record, passed_before
         self._before_teardown: set[str] = set()
+        self._passed_now: set[str] = set()
 
     @pytest.hookimpl(optionalhook=True)
     def pytest_configure_node(self, node) -> None:
@@ -54,10 +55,20 @@ class Recorder:
         if report.failed:
             self._before_teardown.discard(report.nodeid)
             self._record.add(report.nodeid, FAILED)
+            if report.when == "teardown":
+                self._withdraw_passes_of_file(report.nodeid)
         elif report.when == "call" and report.passed:
             self._before_teardown.add(report.nodeid)
         elif report.when == "teardown" and report.nodeid in self._before_teardown:
             self._record.add(report.nodeid, PASSED)
+            self._passed_now.add(report.nodeid)
+
+    def _withdraw_passes_of_file(self, failed_test: str) -> None:
+        """pytest charges the teardown of a shared fixture to the last test, but an earlier one may be the cause."""
+        file = failed_test.partition("::")[0]
+        for test in sorted(each for each in self._passed_now if each.startswith(f"{file}::")):
+            self._passed_now.remove(test)
+            self._record.add(test, FAILED)
 
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
         if session.exitstatus == pytest.ExitCode.NO_TESTS_COLLECTED and self._passed_before:

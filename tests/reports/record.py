@@ -49,9 +49,9 @@ def describe(part: str, entries: list[Entry]) -> str:
     commits = Counter(entry.commit for entry in results if entry.outcome == PASSED)
     passes = ", ".join(f"{commit} ({count} {'test' if count == 1 else 'tests'})" for commit, count in commits.items())
     minutes = sum(later.time - earlier.time for earlier, later in pairwise(entries) if later.outcome != BEGAN) / 60
-    if (entries[-1].test, entries[-1].outcome) == (WHOLE_PART, PASSED):
-        return f"{part} passed in {minutes:.0f} min, on {passes or entries[-1].commit}"
     failures = len(results) - commits.total()
+    if (entries[-1].test, entries[-1].outcome) == (WHOLE_PART, PASSED) and not failures:
+        return f"{part} passed in {minutes:.0f} min, on {passes or entries[-1].commit}"
     return f"{part} has NOT passed after {minutes:.0f} min: {commits.total()} passed, {failures} failed"
 
 
@@ -85,7 +85,7 @@ class Record:
 
     def _read(self) -> list[Entry]:
         entries = []
-        for number, line in enumerate(self._file.read_text().splitlines() if self._file.exists() else [], 1):
+        for number, line in enumerate(self._file.read_bytes().splitlines() if self._file.exists() else [], 1):
             try:
                 entries.append(Entry(**json.loads(line)))
             except (ValueError, TypeError) as error:
@@ -134,7 +134,10 @@ def main() -> int:
         record.add(WHOLE_PART, options.outcome)
     else:
         if options.again:
+            count = len(record.passed_tests())
             record.forget(options.again)
+            forgotten = count - len(record.passed_tests())
+            print(f"release: AGAIN matches {forgotten} of the {count} passed tests of {options.part}")
         record.add(WHOLE_PART, BEGAN)
     return 0
 
