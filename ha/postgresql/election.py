@@ -56,6 +56,11 @@ def rate_follower(
     return Rating(score)
 
 
+def score_without_stream(source: str, sole_copies: Set[str]) -> Score:
+    """Return the score of a replica that once received WAL, but cannot follow the primary on `source` now."""
+    return Score.NO_FAILOVER if source in sole_copies else Score.BEHIND
+
+
 def _obstacle_to_failover(
     node: str,
     source: str,

@@ -9,7 +9,15 @@ from pathlib import Path
 
 from ha.lib.errors import Error
 from ha.postgresql.cluster import Cluster
-from ha.postgresql.election import Rating, Score, Survey, can_elect_without, rate_follower, score_as_candidate
+from ha.postgresql.election import (
+    Rating,
+    Score,
+    Survey,
+    can_elect_without,
+    rate_follower,
+    score_as_candidate,
+    score_without_stream,
+)
 from ha.postgresql.health import State
 from ha.postgresql.memory import Memory
 from ha.postgresql.positions import Position, copy_record, has_advanced, primary_of
@@ -327,7 +335,7 @@ class Replica:
         reason = f"the replica receives no WAL: it cannot follow {primary}: {cause}"
         if self._server.phase() == STARTING or not self.has_streamed():
             return Rating(None, reason)
-        return Rating(Score.NO_FAILOVER if primary in self._cluster.sole_copies() else Score.BEHIND, reason)
+        return Rating(score_without_stream(primary, self._cluster.sole_copies()), reason)
 
     def _apply_for_promotion(self, survey: Survey) -> Rating:
         cluster = self._cluster
