@@ -81,13 +81,28 @@ def test_a_program_runs_until_it_has_passed(tmp_path):
     assert [run_once(record, "chaos", [program]) for program in ("false", "true", "false")] == [1, 0, 0]
 
 
+def run_record(*arguments):
+    command = [sys.executable, "-m", "tests.reports.record", *arguments]
+    return subprocess.run(command, cwd=REPOSITORY, capture_output=True, text=True, check=False)
+
+
 def test_a_damaged_record_is_refused_with_its_line(tmp_path):
     Record(tmp_path / "record", "twins").add("test_a", PASSED)
     with (tmp_path / "record").open("a") as file:
         file.write('{"part": "tw')
-    command = [sys.executable, "-m", "tests.reports.record", tmp_path / "record", "twins", "describe"]
-    done = subprocess.run(command, cwd=REPOSITORY, capture_output=True, text=True, check=False)
+    done = run_record(tmp_path / "record", "twins", "describe")
     assert done.returncode == 1 and "line 2 of" in done.stderr
+
+
+def test_a_part_fails_while_the_record_has_a_failure(tmp_path):
+    def end(outcome):
+        return run_record(tmp_path / "record", "twins", "end", outcome).returncode
+
+    record = Record(tmp_path / "record", "twins")
+    record.add("test_a", FAILED)
+    assert end(PASSED) == 1
+    record.add("test_a", PASSED)
+    assert (end(FAILED), end(PASSED)) == (1, 0)
 
 
 def entries(*rows):

@@ -41,6 +41,12 @@ def latest_results(entries: list[Entry]) -> list[Entry]:
     return list(results.values())
 
 
+def has_passed(entries: list[Entry]) -> bool:
+    """Return True if the part's last call has passed, and no test has failed without passing later."""
+    has_ended_well = bool(entries) and (entries[-1].test, entries[-1].outcome) == (WHOLE_PART, PASSED)
+    return has_ended_well and all(entry.outcome == PASSED for entry in latest_results(entries))
+
+
 def describe(part: str, entries: list[Entry]) -> str:
     """Return the state of a part. The commits are those of its tests, because a call may have run none of them."""
     if not entries:
@@ -50,7 +56,7 @@ def describe(part: str, entries: list[Entry]) -> str:
     passes = ", ".join(f"{commit} ({count} {'test' if count == 1 else 'tests'})" for commit, count in commits.items())
     minutes = sum(later.time - earlier.time for earlier, later in pairwise(entries) if later.outcome != BEGAN) / 60
     failures = len(results) - commits.total()
-    if (entries[-1].test, entries[-1].outcome) == (WHOLE_PART, PASSED) and not failures:
+    if has_passed(entries):
         return f"{part} passed in {minutes:.0f} min, on {passes or entries[-1].commit}"
     return f"{part} has NOT passed after {minutes:.0f} min: {commits.total()} passed, {failures} failed"
 
@@ -118,7 +124,8 @@ def main() -> int:
     parser.add_argument("part")
     verbs = parser.add_subparsers(dest="verb", required=True)
     verbs.add_parser("begin").add_argument("--again", metavar="TEXT", help="first forget the tests with such names")
-    verbs.add_parser("end").add_argument("outcome", choices=(PASSED, FAILED))
+    end = verbs.add_parser("end", help="exit with 1 unless the part has now passed")
+    end.add_argument("outcome", choices=(PASSED, FAILED))
     verbs.add_parser("describe")
     once = verbs.add_parser("once", help="run a program, unless it has passed under this name")
     once.add_argument("name")
@@ -128,10 +135,11 @@ def main() -> int:
     record = Record(options.file, options.part)
     if options.verb == "once":
         return run_once(record, options.name, options.command)
+    if options.verb == "end":
+        record.add(WHOLE_PART, options.outcome)
+        return 0 if has_passed(record.entries()) else 1
     if options.verb == "describe":
         print(f"release: {describe(options.part, record.entries())}")
-    elif options.verb == "end":
-        record.add(WHOLE_PART, options.outcome)
     else:
         if options.again:
             count = len(record.passed_tests())
