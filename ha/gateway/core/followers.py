@@ -36,7 +36,8 @@ class CibFollowers:
         self._outbox, self._tasks, self._sessions = outbox, tasks, sessions
         self._is_wanted = False
         self._version: Version | None = None
-        self._behind: dict[LocalSession, None] = {}
+        self._behind: dict[LocalSession, bool] = {}
+        """The clients that get no patches now, and for each whether it has missed a change since it was notified."""
 
     def on_follower(self, session: LocalSession) -> None:
         """Subscribe, and have the client check its copy: the CIB may have changed since its query."""
@@ -65,17 +66,21 @@ class CibFollowers:
     def on_timer(self) -> None:
         assert self._version is not None
         behind, self._behind = self._behind, {}
-        for session in (each for each in behind if each.is_open and each.follows_cib):
+        for session, has_missed in behind.items():
+            if not (has_missed and session.is_open and session.follows_cib):
+                continue
             if session.unsent_messages:
                 self._notify_later(session)
             else:
                 session.notify(notifications.version_changed(self._version))
+                # Each patch that is older than the CIB which the client now reads would make it read once more.
+                self._notify_later(session, has_missed=False)
 
-    def _notify_later(self, session: LocalSession) -> None:
+    def _notify_later(self, session: LocalSession, *, has_missed: bool = True) -> None:
         if not self._behind:
             interval_ms = max(VERSION_INTERVAL_MS, session.largest_message_bytes // REREAD_BYTES_PER_MS)
             self._outbox.arm_in(CIB_TIMER, min(interval_ms, MAX_VERSION_INTERVAL_MS))
-        self._behind[session] = None
+        self._behind[session] = has_missed
 
 
 class HistoryFollowers:

@@ -127,7 +127,7 @@ def test_root_gets_each_patch_and_other_users_only_the_version(world):
     root, alice = world.connect("cib_ro"), world.connect("cib_ro", uid=ALICE)
     for program in (root, alice):
         program.ask(FOLLOW)
-    world.wait(followers.VERSION_INTERVAL_MS)
+    world.wait(2 * followers.VERSION_INTERVAL_MS)
     del root.events[:], alice.events[:]
     add_resource(world, "one")
     add_resource(world, "two")
@@ -145,7 +145,7 @@ def test_the_reader_of_a_large_cib_is_notified_less_often(world, size, before_ms
     alice = world.connect("cib_ro", uid=ALICE)
     for request in (QUERY.format(""), FOLLOW):
         alice.ask(request)
-    world.wait(followers.MAX_VERSION_INTERVAL_MS)
+    world.wait(2 * followers.MAX_VERSION_INTERVAL_MS)
     del alice.events[:]
     add_resource(world, "one")
     world.wait(before_ms)
@@ -158,7 +158,7 @@ def test_a_follower_that_falls_behind_gets_the_version_instead_of_a_long_queue(w
     monkeypatch.setattr(followers, "MAX_UNSENT_EVENTS", 2)
     program = world.connect("cib_ro")
     program.ask(FOLLOW)
-    world.wait(followers.VERSION_INTERVAL_MS)
+    world.wait(2 * followers.VERSION_INTERVAL_MS)
     program.reads, program.events = False, []
     for name in "abcd":
         add_resource(world, name)
@@ -166,6 +166,17 @@ def test_a_follower_that_falls_behind_gets_the_version_instead_of_a_long_queue(w
     program.resume_reading()
     world.wait(followers.VERSION_INTERVAL_MS)
     assert list(map(primitives, program.events)) == [["a"], ["b"], []]
+
+
+def test_patches_resume_only_when_the_follower_has_had_time_to_read_the_cib_again(world):
+    program = world.connect("cib_ro")
+    program.ask(FOLLOW)
+    for name in "ab":
+        world.wait(followers.VERSION_INTERVAL_MS)
+        add_resource(world, name)
+    world.wait(2 * followers.VERSION_INTERVAL_MS)
+    add_resource(world, "c")
+    assert list(map(primitives, program.events)) == [[], [], [], ["c"]]
 
 
 def test_a_client_that_does_not_read_is_not_read_and_then_disconnected(world):
