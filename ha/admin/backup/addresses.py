@@ -20,9 +20,6 @@ from collections.abc import Iterator
 from ipaddress import ip_address
 from pathlib import Path
 
-import msgspec
-
-from ha.admin.kit.programs import run
 from ha.admin.node_copy.model import Endpoint
 from ha.admin.setup.own import interface_of, interface_towards
 from ha.admin.setup.plan import Address
@@ -31,6 +28,7 @@ from ha.corosync.io import conf as corosync_conf
 from ha.heartbeat.io.udp import Mcast, Mcast6, is_own_address
 from ha.heartbeat.model.ha_cf import HaCf
 from ha.heartbeat.model.medium import UNICAST, Medium, peer_name
+from ha.lib.network_interfaces import interface_entries
 from ha.root import Root
 
 TRIES = 3
@@ -68,10 +66,12 @@ def _on_heartbeat(ha_cf: HaCf) -> Iterator[Endpoint]:
 
 
 def _addresses_of(medium: Medium) -> list[str]:
-    family = "-6" if medium.kind.endswith("6") else "-4"
-    links = msgspec.json.decode(run("ip", "-json", family, "address", "show", "scope", "global") or "[]")
-    own = (link for link in links if link.get("ifname") == medium.interface)
-    return [each["local"] for link in own for each in link["addr_info"] if "local" in each]
+    """Return the addresses of the medium's interface by which another machine can reach it, the best first."""
+    version = 6 if medium.kind.endswith("6") else 4
+    own = [each.address for each in interface_entries() if each.name == medium.interface and each.address]
+    usable = [each for each in own if each.version == version and not each.is_loopback]
+    ordinary = [str(each) for each in usable if not each.is_link_local]
+    return ordinary + [str(each) for each in usable if each.is_link_local and version == 4]
 
 
 def sign_of_original(endpoint: Endpoint) -> str:
