@@ -21,6 +21,7 @@ from click.testing import CliRunner, Result
 from hypothesis import settings
 
 from ha.cli.entry import GARBAGE_THRESHOLD
+from ha.client.plan import sandbox
 
 pytest_plugins = ("tests.marking", "tests.reports.outcomes", "tests.reports.meter", "tests.reports.continuation")
 
@@ -55,3 +56,12 @@ def short_path() -> Iterator[Path]:
     """
     with tempfile.TemporaryDirectory(prefix="ha-", dir="/tmp", ignore_cleanup_errors=True) as path:
         yield Path(path)
+
+
+@pytest.fixture
+def isolated() -> None:
+    """Skip the test where `ha plan` cannot isolate a command, as in most containers."""
+    try:
+        sandbox.run(["true"], os.environ, sandbox.Files([], [], [], {}))
+    except sandbox.SandboxUnavailable as error:
+        pytest.skip(f"no sandbox here: {error}")

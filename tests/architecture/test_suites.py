@@ -3,6 +3,7 @@
 
 import re
 import shlex
+import shutil
 import subprocess
 from pathlib import Path
 
@@ -51,6 +52,7 @@ def run_steps(folder, script):
     return subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=120, check=False)
 
 
+@pytest.mark.skipif(not shutil.which("pgrep"), reason="needs pgrep")
 def test_a_demoted_step_has_the_lowest_priority_and_its_failure_counts(tmp_path):
     idle = "sh -c 'echo >started; read _ <demoted; chrt --pid $$; cat /proc/self/autogroup; exit 3'"
     begin = f"mkfifo started demoted; start_idle_step {idle}; read <started"

@@ -91,6 +91,7 @@ def test_a_plan_cannot_write_the_status() -> None:
         plan_between(two_nodes(), two_nodes(history=[]), NOW)
 
 
+@pytest.mark.usefixtures("isolated")
 def test_a_command_works_on_a_copy_and_sees_no_other_cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("CIB_shadow", "somebody-elses")
     script = "import os; assert 'CIB_shadow' not in os.environ; open(os.environ['CIB_file'], 'a').write('<!---->')"
@@ -101,6 +102,7 @@ def test_a_command_works_on_a_copy_and_sees_no_other_cib(tmp_path: Path, monkeyp
 @pytest.mark.parametrize(
     ("command", "words"), [(["false"], "exit code 1"), (["/no/such/command"], "cannot be run: No such file")]
 )
+@pytest.mark.usefixtures("isolated")
 def test_a_failing_command_gives_no_plan(command: list[str], words: str) -> None:
     with pytest.raises(PlanError, match=words):
         edits.by_command(two_nodes(), command)
@@ -170,6 +172,7 @@ def test_the_commands_on_a_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch)
     assert run(main, ["apply", str(tmp_path / "none")]).exit_code == 66
 
 
+@pytest.mark.usefixtures("isolated")
 def test_a_tool_does_not_report_its_change_as_a_fact(tmp_path, monkeypatch, capfd) -> None:
     (tmp_path / "cib.xml").write_bytes(standby(two_nodes()))
     monkeypatch.setenv("CIB_file", str(tmp_path / "cib.xml"))

@@ -20,14 +20,6 @@ CIB = Document.empty().snapshot().to_bytes()
 
 
 @pytest.fixture
-def isolated():
-    try:
-        sandbox.run(["true"], os.environ, sandbox.Files([], [], [], {}))
-    except sandbox.SandboxUnavailable as error:
-        pytest.skip(f"no sandbox here: {error}")
-
-
-@pytest.fixture
 def folder():
     with tempfile.TemporaryDirectory(dir="/tmp") as name:
         for node in ("n1", "n2"):

@@ -178,6 +178,7 @@ def test_waiting_for_an_idle_cluster_survives_a_worker_crash(workers: Path) -> N
     assert not DEADLY
 
 
+@pytest.mark.usefixtures("isolated")
 def test_a_plan_does_not_change_the_running_cluster(workers: Path, capfd: pytest.CaptureFixture[str]) -> None:
     """`ha plan crm_node -R n2` would otherwise remove n2."""
     crm_node_at_work = "import sys; from ha.cli.compat.crm_node import main; sys.exit(main(sys.argv[1:]))"
