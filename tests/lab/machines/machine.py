@@ -77,7 +77,7 @@ class Machine(Host):
         self._switching = threading.Lock()
         self._failure: Exception | None = None
         self._frozen_var: int | None = None
-        layout = f"mount -t tmpfs -o size={DISK_MB}m,mode=755 disk . && cd $PWD && mkdir -p disk/etc work root"
+        layout = f"mount -t tmpfs -o size={lab.disk_mb}m,mode=755 disk . && cd $PWD && mkdir -p disk/etc work root"
         subprocess.run([*lab.with_disks, "sh", "-c", f"cd {self.dir} && {layout}"], check=True)
         self.disk = Path(f"/proc/{lab.disks.pid}/root{self.disk}")
         (self.disk / "etc/hostname").write_text(f"{self.host_name}\n")
@@ -230,8 +230,8 @@ class Machines(Lab):
     Their host names are n1.example.org and so on, unless `domain` is empty.
     """
 
-    def __init__(self, image: Image, count: int, domain: str = DOMAIN) -> None:
-        self.image, self.domain = image, domain
+    def __init__(self, image: Image, count: int, domain: str = DOMAIN, disk_mb: int = DISK_MB) -> None:
+        self.image, self.domain, self.disk_mb = image, domain, disk_mb
         self.has_client_network = False
         self.cgroup = own_group() / f"ha-lab-{uuid.uuid4().hex[:8]}"
         self.disks = subprocess.Popen(

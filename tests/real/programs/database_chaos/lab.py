@@ -24,13 +24,15 @@ from tests.real.programs.database_chaos.troubles import Database
 WRITE_EVERY_S, MOST_WAITING = 0.5, 30
 LOG_FOLDERS = ("var/log/heartbeat", "var/log/postgresql", "var/log/mysql", "var/log/journal")
 SHOWN_LINES = 12
+DISK_MB = 2048
+"""PostgreSQL keeps a WAL file for each of the many timelines, and a rewind sets some aside."""
 
 
 @contextlib.contextmanager
 def started(database: Database, servers: Image, options: argparse.Namespace) -> Iterator[Site]:
     """Yield a cluster with a fence device. On any error, keep its logs."""
     image = images.with_product(servers)
-    with machine.Machines(image, options.nodes) as machines, power_switch(machines) as switch:
+    with machine.Machines(image, options.nodes, disk_mb=DISK_MB) as machines, power_switch(machines) as switch:
         cluster = Cluster(machines, switch)
         site = Site(cluster, database.recipe.ADDRESS)
         try:

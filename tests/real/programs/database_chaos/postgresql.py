@@ -38,7 +38,7 @@ REMEDIES = {
 done""",
 }
 SMALL_WAL = "wal_keep_size = 160MB\nmax_wal_size = 128MB\n"
-"""The machines' disks have 1 GB."""
+"""The machines' disks are small."""
 JOB = """DO $$ BEGIN FOR n IN 1..100 LOOP
 BEGIN INSERT INTO imported VALUES (n); EXCEPTION WHEN unique_violation THEN NULL; END;
 END LOOP; PERFORM pg_sleep(3600); END $$"""
@@ -119,7 +119,7 @@ def raise_setting(trouble: Trouble) -> None:
 def lower_setting(trouble: Trouble) -> None:
     site = trouble.site
     _change_max_connections(trouble, -10)
-    with ending(trouble, partial(trouble.ha, f"resource set {RESOURCE}-clone --unset-meta maintenance")):
+    with ending(trouble, partial(trouble.remove, f"resource set {RESOURCE}-clone --unset-meta maintenance")):
         trouble.ha(f"resource set {RESOURCE}-clone --meta maintenance=true")
         site.run(site.primary(), "pg_ctlcluster --skip-systemctl-redirect 15 main restart")
     for node in site.replicas():

@@ -17,6 +17,7 @@ from functools import partial
 from types import ModuleType
 from typing import Any, Protocol
 
+from ha.client.exit_codes import Exit
 from ha.ipc.links import WORKERS
 from tests.lab.hosts import Process, now
 from tests.real.programs.database_chaos.rules import Harm, harm_by_partition
@@ -103,6 +104,10 @@ class Trouble:
 
     def ha(self, arguments: str) -> str:
         return self.site.run(self.site.any_node(), f"ha {arguments}")
+
+    def remove(self, arguments: str) -> None:
+        """Run a command of `ha` that removes something. A refused earlier call may have done that already."""
+        self.ha(f"{arguments} || [ $? = {Exit.NO_SUCH_OBJECT:d} ]")
 
     def process(self, node: str, pid: str) -> Process:
         """Return the machine's process that has this pid there."""

@@ -95,7 +95,7 @@ def add_resource(trouble: Trouble) -> None:
     name = f"job-{trouble.chance.getrandbits(32):x}"
     trouble.record(f"the resource {name} comes and goes")
     trouble.ha(f"resource create {name} ocf:lab:probe --monitor 2s")
-    trouble.corrections.append(partial(trouble.ha, f"resource delete {name}"))
+    trouble.corrections.append(partial(trouble.remove, f"resource delete {name}"))
 
 
 def inspect(trouble: Trouble) -> None:
