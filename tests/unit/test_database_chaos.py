@@ -99,3 +99,11 @@ def test_only_the_remedies_that_a_problem_names_are_used_and_on_its_node():
 )
 def test_the_cluster_gets_time_to_recover_without_a_remedy(named_for_s, is_healthy, due):
     assert rules.due_remedies(named_for_s, is_healthy=is_healthy) == due
+
+
+@pytest.mark.parametrize(("seconds", "due"), [(SELF_HEALING_S, []), (rules.RECOVERY_S, [rules.OPEN_LAST_PRIMARY])])
+def test_the_last_primary_is_opened_by_hand_only_if_the_servers_stay_in_their_recovery(seconds, due):
+    text = "the replica cannot be promoted: the server is still recovering"
+    assert not rules.named_remedies([problem("resource-degraded", "db", "n1", text=text)])
+    named_for_s = dict.fromkeys(rules.named_remedies([problem("not-promoted", "db-clone", text=text)]), seconds)
+    assert rules.due_remedies(named_for_s, is_healthy=False) == list(map(Remedy, due))

@@ -31,12 +31,7 @@ AS_OWNER = "setpriv --reuid=postgres --regid=postgres --init-groups"
 PSQL = f"{AS_OWNER} {recipe.PROGRAMS}/psql -XAtq -v ON_ERROR_STOP=1 -d postgres"
 RELOAD = f"[ ! -e {PID_FILE} ] || pkill -HUP --pidfile {PID_FILE} --exact postgres || true"
 """A server that does not run reads the files at its start."""
-REMEDIES = {
-    rules.CLEANUP: f"{rules.CLEANUP} {RESOURCE}",
-    rules.ARCHIVE: f"""for file in {DATA}.unarchived/*; do
-    {AS_OWNER} {PGBACKREST} archive-push "$file" && rm "$file" || exit
-done""",
-}
+SERVER = "pg_ctlcluster --skip-systemctl-redirect 15 main"
 SMALL_WAL = "wal_keep_size = 160MB\nmax_wal_size = 128MB\n"
 """The machines' disks are small."""
 JOB = """DO $$ BEGIN FOR n IN 1..100 LOOP
@@ -80,6 +75,25 @@ def tidy(site: Site) -> None:
     site.run_on_all(f"rm -rf {DATA}.old-* {DATA}.diverged-*")
 
 
+def open_last_primary(site: Site) -> None:
+    """Follow the last row of "If a server does not come up". Only a primary logs that it accepts all connections."""
+    latest_opening = f"grep 'ready to accept connections' {LOG_FILES} | tail -n 1"
+    node = max(site.nodes, key=lambda each: site.run(each, latest_opening))
+    site.run(node, f"ha resource ban {RESOURCE} {node}")
+    site.run(node, f"rm {DATA}/standby.signal && {SERVER} start && {SERVER} stop")
+    site.run(node, f"crm_attribute --node {node} --name {RESOURCE}-sole-copy --update true")
+    site.run(node, f"ha resource clear {RESOURCE}")
+
+
+REMEDIES = {
+    rules.CLEANUP: f"{rules.CLEANUP} {RESOURCE}",
+    rules.ARCHIVE: f"""for file in {DATA}.unarchived/*; do
+    {AS_OWNER} {PGBACKREST} archive-push "$file" && rm "$file" || exit
+done""",
+    rules.OPEN_LAST_PRIMARY: open_last_primary,
+}
+
+
 # Faults ---------------------------------------------------------------------------------------------------------------
 
 
@@ -121,7 +135,7 @@ def lower_setting(trouble: Trouble) -> None:
     _change_max_connections(trouble, -10)
     with ending(trouble, partial(trouble.remove, f"resource set {RESOURCE}-clone --unset-meta maintenance")):
         trouble.ha(f"resource set {RESOURCE}-clone --meta maintenance=true")
-        site.run(site.primary(), "pg_ctlcluster --skip-systemctl-redirect 15 main restart")
+        site.run(site.primary(), f"{SERVER} restart")
     for node in site.replicas():
         trouble.ha(f"resource restart {RESOURCE} {node}")
 

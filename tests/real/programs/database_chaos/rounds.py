@@ -279,7 +279,10 @@ class Round:
     def _apply(self, remedy: Remedy, *, is_needed: bool) -> None:
         command = self._database.REMEDIES.get(remedy.command, remedy.command)
         try:
-            self._site.run(remedy.node or self._site.any_node(), command, 300)
+            if callable(command):
+                command(self._site)
+            else:
+                self._site.run(remedy.node or self._site.any_node(), command, 300)
         except Refused as error:
             log(f"  the remedy is refused: {error}")
             return

@@ -19,6 +19,10 @@ CANNOT_FAIL_OVER = frozenset({"no-failover", "resource-degraded"})
 LASTING_WARNINGS = frozenset({"long-silence", "restart-loop"})
 """The injected faults cause these, and they outlast their cause. Until they are accepted, no verdict is "well"."""
 CLEANUP, ARCHIVE = "ha resource cleanup", "archive DATA.unarchived"
+OPEN_LAST_PRIMARY = "open the last primary by hand"
+"""The manual's steps for PostgreSQL servers that wait for WAL from a primary, while the election waits for them."""
+RECOVERY_S = 120
+"""Those steps wait this long, because the status has the same words for a server that only needs time."""
 COPY = re.compile(r"ha-(postgresql|mariadb) copy")
 
 
@@ -104,6 +108,8 @@ def named_remedies(problems: Iterable[Mapping[str, Any]]) -> set[Remedy]:
             found.add(Remedy(copy[0], node))
         if node and ".unarchived" in words:
             found.add(Remedy(ARCHIVE, node))
+        if problem["code"] == "not-promoted" and "the server is still recovering" in words:
+            found.add(Remedy(OPEN_LAST_PRIMARY))
     return found
 
 
@@ -112,6 +118,8 @@ def due_remedies(named_for_s: Mapping[Remedy, float], *, is_healthy: bool) -> li
 
     A copy is never due for a healthy database. It includes a cleanup, which would otherwise hide the need for it.
     """
+    if (opening := Remedy(OPEN_LAST_PRIMARY)) in named_for_s:
+        return [opening] if named_for_s[opening] >= RECOVERY_S and not is_healthy else []
     if is_healthy:
         return sorted(each for each in named_for_s if not COPY.match(each.command))
     due = sorted(each for each, seconds in named_for_s.items() if seconds >= SELF_HEALING_S)

@@ -47,8 +47,8 @@ class Database(Protocol):
     HANGING_MONITOR_S: int
     """The interval and the timeout of a monitor."""
     FEWEST_NODES_FOR_FAILOVER: int
-    REMEDIES: Mapping[str, str]
-    """The shell commands of those remedies that are not complete commands themselves."""
+    REMEDIES: Mapping[str, str | Callable[[Site], None]]
+    """The shell commands or the functions for those remedies that are not complete commands themselves."""
     FAULTS: Sequence[Callable[[Trouble], None]]
     ACTIONS: Sequence[Callable[[Trouble], None]]
 
