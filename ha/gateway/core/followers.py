@@ -45,6 +45,8 @@ class CibFollowers:
             self._is_wanted = True
             if self._tasks.is_linked(CIB):
                 self.on_cib_connected()
+        elif self._version is not None and self._gets_each_change(session):
+            session.notify(notifications.version_changed(self._version))
         elif self._version is not None:
             self._notify_later(session)
 
@@ -56,9 +58,8 @@ class CibFollowers:
         self._version = changed.version
         event = None
         for session in (each for each in self._sessions if each.follows_cib):
-            keeps_up = session not in self._behind and session.unsent_messages < MAX_UNSENT_EVENTS
-            if changed.diff and session.caller.is_privileged and keeps_up:
-                event = notifications.cib_changed(changed.diff) if event is None else event
+            if self._gets_each_change(session):
+                event = _event_of(changed) if event is None else event
                 session.notify(event)
             else:
                 self._notify_later(session)
@@ -75,6 +76,10 @@ class CibFollowers:
                 session.notify(notifications.version_changed(self._version))
                 # Each patch that is older than the CIB which the client now reads would make it read once more.
                 self._notify_later(session, has_missed=False)
+
+    def _gets_each_change(self, session: LocalSession) -> bool:
+        keeps_up = session not in self._behind and session.unsent_messages < MAX_UNSENT_EVENTS
+        return session.caller.is_privileged and keeps_up
 
     def _notify_later(self, session: LocalSession, *, has_missed: bool = True) -> None:
         if not self._behind:
@@ -115,6 +120,11 @@ class HistoryFollowers:
         for session in self._sessions:
             if kind in session.fence_events:
                 session.notify(event)
+
+
+def _event_of(changed: Changed) -> Element:
+    """Return the patch. There is none for a CIB that was replaced, or for the first one after the subscription."""
+    return notifications.cib_changed(changed.diff) if changed.diff else notifications.version_changed(changed.version)
 
 
 def _notification(kind: str, error: int) -> Element:

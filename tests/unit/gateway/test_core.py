@@ -168,15 +168,30 @@ def test_a_follower_that_falls_behind_gets_the_version_instead_of_a_long_queue(w
     assert list(map(primitives, program.events)) == [["a"], ["b"], []]
 
 
-def test_patches_resume_only_when_the_follower_has_had_time_to_read_the_cib_again(world):
+def test_root_gets_each_patch_from_the_moment_at_which_it_follows(world):
+    first, second = world.connect("cib_ro"), world.connect("cib_ro")
+    for program, name in ((first, "a"), (second, "b")):
+        program.ask(FOLLOW)
+        add_resource(world, name)
+    world.wait(followers.MAX_VERSION_INTERVAL_MS)
+    assert list(map(primitives, first.events)) == [[], ["a"], ["b"]]
+    assert list(map(primitives, second.events)) == [[], ["b"]]
+
+
+def test_patches_resume_only_when_the_follower_has_had_time_to_read_the_cib_again(world, monkeypatch):
+    monkeypatch.setattr(followers, "MAX_UNSENT_EVENTS", 1)
     program = world.connect("cib_ro")
     program.ask(FOLLOW)
+    program.reads, program.events = False, []
     for name in "ab":
+        add_resource(world, name)
+    program.resume_reading()
+    for name in "cd":
         world.wait(followers.VERSION_INTERVAL_MS)
         add_resource(world, name)
     world.wait(2 * followers.VERSION_INTERVAL_MS)
-    add_resource(world, "c")
-    assert list(map(primitives, program.events)) == [[], [], [], ["c"]]
+    add_resource(world, "e")
+    assert list(map(primitives, program.events)) == [["a"], [], [], [], ["e"]]
 
 
 def test_a_client_that_does_not_read_is_not_read_and_then_disconnected(world):
