@@ -139,7 +139,8 @@ def test_the_tools_report_the_actual_state(c: TestCluster) -> None:
     assert f"is running on: {was}" in c.run(was, "crm_resource", "-W", "-r", SERVICE).stdout
     report = etree.fromstring(c.run(was, "crm_mon", "-1", "--output-as=xml").stdout.encode())
     assert {n.get("name") for n in report.findall("nodes/node") if n.get("online") == "true"} == set(c.layout.nodes)
-    assert "All is well" in c.run(was, "ha", "status").stdout
+    # The status names a node that was lost during a drill, until the drill is repeated on an idle cluster.
+    wait_for(lambda: "All is well" in c.run(was, "ha", "status").stdout, "the status has no remark", 90)
     assert c.run(was, "cl_status", "nodestatus", was).stdout.strip() == "active"
     assert c.run(was, "crm_verify", "-L").returncode == 0
 
