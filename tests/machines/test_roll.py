@@ -22,8 +22,12 @@ resources: {db: {agent: "ocf:heartbeat:Stateful", promotable: true}}
 constraints: [location: {resource: db, node: n2, role: Promoted, score: 3}]
 """
 """The agent adds 5 to the score of the promoted instance, so the promotion begins on n2 and does not return there."""
-FREEZING_SHELL = "#!/bin/sh\nkill -STOP $PPID && echo $PPID >/lab/holder\n"
-"""A remote shell that suspends its command, which has taken the lock by then."""
+FREEZING_SHELL = "#!/bin/sh\nread -r greeting && kill -STOP $PPID && echo $PPID >/lab/holder\n"
+"""A remote shell that suspends its command, which has taken the lock by then.
+
+It waits for input, which shows that posix_spawn has returned. That call holds a lock of glibc 2.41, for which another
+thread's child waits between vfork and exec. Such a child would outlive the killed command, and keep its flock.
+"""
 
 
 def lines_of(cluster, name):
