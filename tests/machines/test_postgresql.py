@@ -258,8 +258,9 @@ def test_a_replica_that_cannot_follow_is_reported_and_repaired() -> None:
         query(cluster, primary, "ALTER SYSTEM SET wal_keep_size = 0")
         query(cluster, primary, "SELECT pg_reload_conf()")
         for _ in range(3):
-            client.await_writes()
-            query(cluster, primary, "SELECT pg_switch_wal(); CHECKPOINT")
+            query(cluster, primary, "SELECT pg_switch_wal()")
+            client.await_writes()  # The other replica confirms them, so it has the file that the checkpoint removes.
+            query(cluster, primary, "CHECKPOINT")
         repair_replication(cluster, primary, stale)
         await_problem(cluster, primary, "ha-postgresql copy")
         (copy,) = between(RETURN, LOSSES)
