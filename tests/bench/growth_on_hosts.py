@@ -45,7 +45,8 @@ assert stored.load(root).settings_digest != "outdated"
 '"""
 """Makes the stored forecast outdated, and replaces it as toolsd does."""
 PACEMAKER_STATUS = "crm_mon.before-ha --output-as xml"
-READS = 10
+READS = 40
+"""Processor time is counted in ticks of 10 ms, which is about what one read of a small CIB takes."""
 TICK_S = 1 / os.sysconf("SC_CLK_TCK")
 
 

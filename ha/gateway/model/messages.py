@@ -127,7 +127,7 @@ def chunks_of(message: Outgoing, max_chunk_bytes: int) -> list[bytes]:
     body = text = message.text + b"\0"
     compressed_size = flags = 0
     if needs_compression(message, max_chunk_bytes):
-        body = bz2.compress(text)
+        body = _compressed(text, max_chunk_bytes - HEADER_BYTES)
         compressed_size, flags = len(body), _IS_COMPRESSED
     size = HEADER_BYTES + len(body)
     if size > max_chunk_bytes:
@@ -135,6 +135,12 @@ def chunks_of(message: Outgoing, max_chunk_bytes: int) -> list[bytes]:
             f"a reply has {size} bytes after compression; the limit for {message.dialect.value} is {max_chunk_bytes}"
         )
     return [_COMPRESSING_HEADER.pack(message.message_id, size, len(text), compressed_size, flags, _VERSION) + body]
+
+
+def _compressed(text: bytes, room: int) -> bytes:
+    """Prefer bzip2's smallest blocks, whose time grows only linearly. Its largest ones make the result smaller."""
+    body = bz2.compress(text, compresslevel=1)
+    return body if len(body) <= room else bz2.compress(text, compresslevel=9)
 
 
 def _parts_of(message: Outgoing) -> list[bytes]:

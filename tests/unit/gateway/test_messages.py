@@ -67,6 +67,13 @@ def test_a_large_reply_is_compressed_for_the_old_dialect():
         chunks_of(Outgoing(Dialect.COMPRESSING, 7, random.Random(1).randbytes(2_000)), 1_000)
 
 
+def test_a_reply_that_fits_only_with_the_best_compression_is_sent():
+    text = random.Random(1).randbytes(40_000) * 6
+    assert len(bz2.compress(text, 1)) > 100_000
+    [chunk] = chunks_of(Outgoing(Dialect.COMPRESSING, 7, text), 100_000)
+    assert bz2.decompress(chunk[40:]) == text + b"\0"
+
+
 @pytest.mark.parametrize(
     ("size", "flags"), [(131_031, [0]), (131_032, [PART, PART | LAST_PART]), (300_000, [PART, PART, PART | LAST_PART])]
 )
