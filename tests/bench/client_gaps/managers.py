@@ -84,6 +84,7 @@ class Heartbeat(Contender):
     def finish_switchover(self, former: str) -> None:
         self._cluster.run(former, f"crm_resource --wait && crm_resource --clear --resource {self._recipe.resource}")
         self._await_healthy()
+        assert self.primary() != former, "the service has moved back"
 
     def _await_healthy(self) -> None:
         if self._recipe.is_database:
@@ -137,6 +138,8 @@ class Pacemaker(Heartbeat):
         self._cluster.await_nodes(self._cluster.nodes)
         self._cluster.run(FIRST, "crm_attribute --name dc-deadtime --delete")
         self._cluster.run(FIRST, "crm_attribute --name load-threshold --update 10000%")
+        # `ha cluster init` sets the same. Without it, the proxy's address returns after each switchover.
+        self._cluster.run(FIRST, "crm_attribute --type rsc_defaults --name resource-stickiness --update 1")
 
     def apply(self, path: str) -> None:
         self._cluster.run(FIRST, f"cibadmin --query >cib.xml && CIB_file=cib.xml ha apply --merge {path}")
