@@ -142,6 +142,10 @@ def _write(editor: Editor, identity: str, name: str, node: str, score: str, prom
             f'<date_expression id={lifetime} operation="lt" end={quoteattr(end)}/></rule></rsc_location>'
         )
     if any(each.get("id") == identity for each in _locations(editor)):
-        editor.write("replace", xml, scope="constraints")
-    else:
-        editor.write("modify", f"<constraints>{xml}</constraints>", scope="constraints")
+        try:
+            editor.write("replace", xml, scope="constraints")
+            return
+        except ClientError as error:
+            if error.code != Exit.NO_SUCH_OBJECT:  # another node may have cleared it since this one's copy was read
+                raise
+    editor.write("modify", f"<constraints>{xml}</constraints>", scope="constraints")

@@ -34,7 +34,8 @@ METHOD = (
 )
 METHOD_DETAILS = (
     "Pacemaker's `load-threshold` is raised, because the hosts share one load average and each would throttle itself. "
-    "Corosync runs at the highest ordinary priority, because several real-time ones can lock up two cores.",
+    "Corosync runs at the highest ordinary priority, because several real-time ones can lock up two cores. In "
+    "`clients`, Pacemaker gets the default stickiness of 1 that `ha cluster init` sets.",
     "In `clients`, each cluster runs alone, and the power cuts are spread over the period of each product's timers. "
     "The fence agent is the stock `fence_apc`, which works a simulated power switch. A fenced host boots only after "
     "the service is back, as a real one takes a minute. A switchover is `ha resource move`, `crm_resource --move` or "
