@@ -105,4 +105,5 @@ def test_the_readme_has_the_figures_that_the_page_has_for_clients():
         section = (REPOSITORY / path).read_text().split("\n## What a client sees\n")[1].split("\n## ")[0]
         return sorted(re.findall(r"[\d.]+ [s%]", " ".join(re.findall(rows, section, re.MULTILINE))))
 
-    assert figures("README.md", r"^\|.*") == figures(HEADLINE_PAGE, r"^\| \*\*Power cut.*") != []
+    gaps, ours_with_profile = r"^\| \*\*Power cut\*\*:.*", r"^\| \*\*Power cut\*\* with [^|]*\|[^|]*"
+    assert figures("README.md", r"^\|.*") == figures(HEADLINE_PAGE, f"{gaps}|{ours_with_profile}") != []
