@@ -77,7 +77,9 @@ esac
     "/usr/lib/ocf/resource.d/lab/proxy": """#!/bin/sh
 case $1 in
 meta-data) echo '<resource-agent><parameters/></resource-agent>' ;;
-start) start-stop-daemon -S -b -x /opt/proxy -- infinity ;;
+start) start-stop-daemon -S -b -x /opt/proxy -- infinity || exit 1
+    # start-stop-daemon returns before its child runs the program, and the first monitor would then fail.
+    until start-stop-daemon -T -x /opt/proxy; do sleep 0.05; done ;;
 stop) start-stop-daemon -K -o -R 10 -x /opt/proxy ;;
 monitor) start-stop-daemon -T -x /opt/proxy || exit 7 ;;
 esac
