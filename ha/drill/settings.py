@@ -31,6 +31,7 @@ _LEFT_BEHIND = re.compile(
 )
 _OF_ONE_NODE = re.compile(
     r"^(ssh_host_|rndc\.|debian\.cnf|initiatorname)|snakeoil\.pem$|\.(key|pub|db|jnl|lock|pid|log|state)$"
+    r"|^zz-heartbeat-role\.conf$"  # The PostgreSQL agent writes this file for the server's current role.
 )
 _OF_THE_SYSTEM = re.compile(
     r"/etc/?|/etc/(ssl|pki|systemd|security|network|NetworkManager|ppp|ufw|init|apt|alternatives|logcheck|ha\.d"

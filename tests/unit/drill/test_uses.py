@@ -107,6 +107,7 @@ def test_the_end_of_a_certificate_is_read_also_behind_its_key(tmp_path):
     *((name, True) for name in ("shop.conf", "main.cf", "default", "10-newsletter.conf", "db.example.com", "db.127")),
     *((name, False) for name in ("a.conf~", ".a.swp", "a.conf.bak", "a.conf.dpkg-old", "a.conf-20260101", "a.conf.1")),
     *((name, False) for name in ("ssh_host_rsa_key", "rndc.key", "a.db", "a.jnl", "a.bak2", "sites-available/shop")),
+    ("conf.d/zz-heartbeat-role.conf", False), ("conf.d/00-heartbeat.conf", True),
 ])  # fmt: skip
 def test_which_files_count(name, counts):
     path = f"/etc/app/{name}"
