@@ -23,12 +23,14 @@ from pathlib import Path
 from ha.admin.node_copy.model import Endpoint
 from ha.admin.setup.own import interface_of, interface_towards
 from ha.admin.setup.plan import Address
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
 from ha.config.convert.corosync import DEFAULT_PORT as COROSYNC_PORT
 from ha.corosync.io import conf as corosync_conf
 from ha.heartbeat.io.udp import Mcast, Mcast6, is_own_address
 from ha.heartbeat.model.ha_cf import HaCf
 from ha.heartbeat.model.medium import UNICAST, Medium, peer_name
-from ha.lib.network_interfaces import interface_entries
+from ha.lib.network_interfaces import IFF_UP, interface_entries
 from ha.root import Root
 
 TRIES = 3
@@ -69,13 +71,15 @@ def _addresses_of(medium: Medium) -> list[str]:
     """Return the addresses of the medium's interface by which another machine can reach it, the best first."""
     version = 6 if medium.kind.endswith("6") else 4
     own = [each.address for each in interface_entries() if each.name == medium.interface and each.address]
+    if version == 6:
+        own.reverse()  # The kernel lists the newest IPv6 address first, and that may be a resource.
     usable = [each for each in own if each.version == version and not each.is_loopback]
     ordinary = [str(each) for each in usable if not each.is_link_local]
     return ordinary + [str(each) for each in usable if each.is_link_local and version == 4]
 
 
 def sign_of_original(endpoint: Endpoint) -> str:
-    """Return how a node shows at this endpoint, or "" if none does. Raises OSError and PlanError."""
+    """Return how a node shows at this endpoint, or "" if none does. Raises ClientError, OSError and PlanError."""
     address, is_own = endpoint.address, is_own_address(endpoint.address)
     if is_own and (hardware := _other_holder(address)):
         return f"another machine ({hardware}) also has the address {address}"
@@ -123,6 +127,9 @@ def _other_holder(address: str) -> str:
     if wanted.version == 6 or wanted.is_loopback:
         return ""
     interface = interface_of(Address(address))
+    if any(each.name == interface and not each.flags & IFF_UP for each in interface_entries()):
+        text = f"cannot test whether another machine has {address}, because the interface {interface} is down. "
+        raise ClientError(Exit.IO_ERROR, text, f"Run: ip link set {interface} up")
     own = {path.read_text().strip() for path in Path("/sys/class/net").glob("*/address")}
     with socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM) as link:
         link.bind((interface, _ARP))
