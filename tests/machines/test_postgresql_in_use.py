@@ -116,7 +116,8 @@ def test_a_server_that_answers_is_never_stopped_and_the_status_names_each_cause(
         roll = cluster[second].run("ha cluster roll -- true", timeout=3 * TIMEOUT_S, check=False)
         assert roll.returncode and primaries(cluster) == [second]
         cluster.run(second, "ha cluster roll --abandon")
-        cluster.run(second, "ha resource move postgresql")
+        cluster.run(second, "ha resource drill")  # The agent's settings for each role are no fault of the standby.
+        cluster.run(second, "ha resource move postgresql --for 1h")
         wait_until(lambda: primaries(cluster) == [primary], TIMEOUT_S, every=1, what="the switchover")
         client.await_writes()
 

@@ -136,8 +136,10 @@ def _write(editor: Editor, identity: str, name: str, node: str, score: str, prom
         xml += f' node={quoteattr(node)} score="{score}"/>'
     else:
         rule, expression, lifetime = (quoteattr(f"{identity}-{each}") for each in ("rule", "expr", "lifetime"))
+        # The scheduler ignores the role of a constraint that has a rule, and would ban the whole instance.
+        rule_role = f' role="{role}"' if promoted else ""
         xml += (
-            f'><rule id={rule} score="{score}" boolean-op="and">'
+            f'><rule id={rule} score="{score}"{rule_role} boolean-op="and">'
             f'<expression id={expression} attribute="#uname" operation="eq" value={quoteattr(node)} type="string"/>'
             f'<date_expression id={lifetime} operation="lt" end={quoteattr(end)}/></rule></rsc_location>'
         )
