@@ -137,7 +137,7 @@ def _write(editor: Editor, identity: str, name: str, node: str, score: str, prom
     else:
         rule, expression, lifetime = (quoteattr(f"{identity}-{each}") for each in ("rule", "expr", "lifetime"))
         # The scheduler ignores the role of a constraint that has a rule, and would ban the whole instance.
-        rule_role = f' role="{role}"' if promoted else ""
+        rule_role = f' role="{role}"' if promoted and can_be_promoted(editor.resource(name)) else ""
         xml += (
             f'><rule id={rule} score="{score}"{rule_role} boolean-op="and">'
             f'<expression id={expression} attribute="#uname" operation="eq" value={quoteattr(node)} type="string"/>'

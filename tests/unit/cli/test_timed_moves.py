@@ -8,7 +8,7 @@ import pytest
 from ha.cli.compat import crm_resource
 from tests.unit.cli.test_verbs import file as file
 from tests.unit.cli.test_verbs import ha
-from tests.unit.pe.small_cib import cib, operation, plan, primitive
+from tests.unit.pe.small_cib import absent, cib, operation, plan, primitive, running
 
 SWITCHOVER = {"db_demote_0@n1", "db_promote_0@n2"}
 
@@ -43,3 +43,10 @@ def test_only_a_ban_of_the_whole_resource_stops_an_instance(file, line, replica_
     else:
         assert crm_resource.main([*arguments.split(), *(["--lifetime", lifetime] if lifetime else [])]) == 0
     assert plan(file.read_bytes(), int(time.time())).executed() == expected
+
+
+@pytest.mark.parametrize("verb", ["--move", "--ban"])
+def test_a_resource_that_cannot_be_promoted_leaves_its_node_as_in_earlier_releases(file, verb):
+    file.write_bytes(cib(resources=primitive("a"), history=[running("a", "n1"), absent("a", ["n2"])]))
+    assert crm_resource.main([verb, "-r", "a", "--promoted", "--lifetime", "PT1H"]) == 0
+    assert {"a_stop_0@n1", "a_start_0@n2"} <= plan(file.read_bytes(), int(time.time())).executed()
