@@ -73,4 +73,4 @@ ha.cli.server imports toolsd's daemon, and ha.postgresql.status is a command abo
         > heartbeat | logd > shell > rmd > apphbd > runner > ipc > postgresql > lib, root
 """
 
-__version__ = "0.5.0"
+__version__ = "0.6.0"

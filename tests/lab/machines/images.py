@@ -22,7 +22,7 @@ from tests.lab.machines.layers import Image, cached, run_logged
 CODE_NAMES = {"12": "bookworm", "13": "trixie"}
 DEBIAN = os.environ.get("HA_DEBIAN", "12")
 """The version of Debian for the tests that name none."""
-RELEASES = {"0.1.0": "47458961", "0.2.0": "a562895f", "0.3.0": "2e44638e", "0.4.0": "29b58712"}
+RELEASES = {"0.1.0": "47458961", "0.2.0": "a562895f", "0.3.0": "2e44638e", "0.4.0": "29b58712", "0.5.0": "ebf94453"}
 *_, LAST_RELEASE = RELEASES
 PACKAGED_RELEASES = tuple(RELEASES)[1:]
 """Release 0.1.0 had no package."""

@@ -80,7 +80,7 @@ RELEASE_0_3_0 = RELEASE_0_1_0 | {
     "ha_resource_instances_wanted": "resource",
     "ha_worker_silent_seconds": "kind module",
 }
-RELEASE_0_4_0 = RELEASE_0_3_0 | {
+RELEASE_0_5_0 = RELEASE_0_3_0 | {
     "ha_cluster_ready": "",
     "ha_cluster_warnings": "accepted check code subject",
     "ha_peer_unfenced": "node",
@@ -131,9 +131,9 @@ def labels_by_name(text):
 def test_names_labels_and_types_of_earlier_releases_stay(families, text_format):
     text = render(families, text_format)
     found = labels_by_name(text)
-    assert {name: " ".join(sorted(found[name])) for name in RELEASE_0_4_0} == RELEASE_0_4_0
+    assert {name: " ".join(sorted(found[name])) for name in RELEASE_0_5_0} == RELEASE_0_5_0
     types = dict(re.findall(r"(?m)^# TYPE (\w+?)(?:_total)? (\w+)$", text))
-    for name in RELEASE_0_4_0:
+    for name in RELEASE_0_5_0:
         assert types[name.removesuffix("_total")] == ("counter" if name.endswith("_total") else "gauge")
 
 

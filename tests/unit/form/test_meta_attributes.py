@@ -39,7 +39,7 @@ def errors(name, value):
 
 def test_a_new_row_does_not_claim_that_a_release_knew_it():
     rows = Counter(row.since for row in ALL_META)
-    assert [rows[0, 2], rows[0, 3], rows[0, 4]] == [58, 9, 7], "set `since` of the new row to the next release"
+    assert [rows[0, minor] for minor in (2, 3, 4, 5)] == [58, 9, 7, 0], "a new row's `since` is the next release"
 
 
 def test_every_default_is_valid():

@@ -18,9 +18,9 @@ Finished FormField FormSection FormValues Healthy InstanceState Line Links Maint
 MoveOptions Moved NoOptions NodeDetails NodeFaults NodeLoss NodeStatus NodeVerdict OnNode Outcome Partition
 PastOperation Peer Placement PlaygroundState Problem Question Reason Recovery Rehearsals ReplicaStatus Report
 ResourceDetails ResourceSettings ResourceStatus Restarting Result Revision Revisions Role Running ScoreTerm SessionInfo
-Setting Status Step Suggestion UnfencedPeer Violation WebForm Worker
+Setting Status Step Suggestion Unchecked UnfencedPeer Violation WebForm Worker
 """
-"""Those of the releases from 0.2.0 to 0.4.0, with the routes of a playground."""
+"""Those of the releases from 0.2.0 to 0.5.0, with the routes of a playground."""
 
 
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")  # Litestar announces changes for its next major version
