@@ -21,7 +21,7 @@ from ha.ccm.msg import MembershipEvent, Synchronized, View
 from ha.corosync.core.membership import building as membership
 from ha.corosync.core.transport import machine as transport
 from ha.corosync.model import settings as corosync_conf
-from ha.crm.model import FEATURE_SET
+from ha.crm.model import PROTOCOL_VERSION
 from ha.heartbeat.core import building as heartbeat_core
 from ha.heartbeat.model.api import ApiHangUp, ApiSend
 from ha.heartbeat.model.authkeys import AuthKeys
@@ -156,7 +156,7 @@ def _crmd(setup: Setup) -> Machine:
     times = settings(setup)
     return ha.crm.core.building.build(
         node=setup.node, nodes=times.nodes, deadtime_ms=times.deadtime_ms, initdead_ms=times.initdead_ms,
-        feature_set=OLDER_FEATURE_SET if setup.options.get("older") == setup.node else FEATURE_SET,
+        feature_set=OLDER_FEATURE_SET if setup.options.get("older") == setup.node else PROTOCOL_VERSION,
         has_tie_breaker=times.has_tie_breaker, tie_breaker_wait_ms=times.tie_breaker_wait_ms,
         has_ping_tie_breaker=setup.options.get("tie_breaker") == "ping",
         least_deadtime_ms=times.times.least_deadtime_ms,

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from ha.crm.core.controller import Controller
 from ha.crm.core.member.context import Settings
-from ha.crm.model import FEATURE_SET
+from ha.crm.model import PROTOCOL_VERSION
 
 DEFAULT_DEADTIME_MS = 1_000
 DEFAULT_INITDEAD_MS = 30_000
@@ -17,7 +17,7 @@ def build(
     nodes: tuple[str, ...],
     deadtime_ms: int = DEFAULT_DEADTIME_MS,
     initdead_ms: int = DEFAULT_INITDEAD_MS,
-    feature_set: str = FEATURE_SET,
+    feature_set: str = PROTOCOL_VERSION,
     has_tie_breaker: bool = False,
     has_ping_tie_breaker: bool = False,
     tie_breaker_wait_ms: int = 0,

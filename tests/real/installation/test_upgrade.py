@@ -125,7 +125,7 @@ def make_newer(release: Path) -> None:
     """Turn a release into a later one, with a new version, feature set and schema."""
     for file, name, value in (
         ("__init__.py", "__version__", '"99.0"'),
-        ("crm/model/__init__.py", "FEATURE_SET", '"3.99.0"'),
+        ("crm/model/__init__.py", "PROTOCOL_VERSION", '"3.99.0"'),
         ("cib/model/release.py", "NEWEST_SCHEMA_MAJOR", "9"),
         ("cib/model/document.py", "SCHEMA_DEFAULT", '"pacemaker-9.0"'),
     ):

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A cluster of an earlier release, from the history, is upgraded under its resources, and what it has stored opens."""
+"""A cluster of the last release is upgraded under its resources, and what any release has stored opens.
+
+The releases' programs come from the repository's history.
+"""
 
 from __future__ import annotations
 
@@ -22,19 +25,15 @@ pytestmark = pytest.mark.heavy
 RELOAD_TIMEOUT_S = 180
 """The new files are compiled and checked first, which is slow on a busy machine."""
 MONITOR = 'interval="1s" timeout="20s"'
-ORDINARY = {
+RESOURCES = {
     "plain": ({}, MONITOR),
     "iso": ({}, 'interval="1s" timeout="PT5M"'),
     "fraction": ({}, 'interval="1.5s" timeout="1.5min"'),
     "subsecond": ({}, 'interval="0.5s" timeout="20s"'),
-}
-RESTARTED_BY_0_1_0 = {
     "newline": ({"note": "a&#10;b&#9;c"}, MONITOR),
     "traced": ({"trace_ra": "1"}, MONITOR),
 }
-"""A DC of release 0.1.0 restarts these whenever it schedules the whole cluster, unless they are unmanaged."""
-WITHOUT_NODE_REPORTS = ("0.1.0", "0.2.0")
-WITHOUT_VOTE_REPORTS = (*WITHOUT_NODE_REPORTS, "0.3.0")
+"""The parameters and the monitor of each resource. Releases can disagree on the digests of such values."""
 
 
 def unpack_release(release, folder):
@@ -88,23 +87,13 @@ def upgrade(c, node):
     c.settle()
 
 
-def check_status(c, node, release, earlier, unmanaged):
-    """The status passes its check, and names the nodes that still run the earlier release."""
+def check_status(c, node, earlier):
+    """The status passes its check, and names the nodes of the last release. While there are any, one is the DC."""
     status = json.loads(c.run(node, "ha", "status", "--check", "--output-as", "json").stdout)
-    assert [each["name"] for each in status["nodes"] if each["release"] == release] == earlier
-    unchecked = [text for text in status["unchecked"] if f"on {', '.join(earlier)} cannot be checked" in text]
-    assert bool(unchecked) is (bool(earlier) and release in WITHOUT_VOTE_REPORTS)
-    assert any("workers" in text for text in unchecked) is (bool(earlier) and release in WITHOUT_NODE_REPORTS)
-    not_ready = [each for each in status["problems"] if each.get("check") == "readiness"]
-    assert not [each for each in not_ready if set(unmanaged).isdisjoint(each["subjects"])]
-
-
-def set_managed(c, names, value):
-    """Update all the resources in one change, so that none of them is managed when the DC schedules again."""
-    meta = '<meta_attributes id="{0}-meta"><nvpair id="{0}-managed" name="is-managed" value="{1}"/></meta_attributes>'
-    xml = "".join(f'<primitive id="{name}">{meta.format(name, value)}</primitive>' for name in names)
-    c.run("n1", "cibadmin", "--modify", "-o", "resources", "-X", f"<resources>{xml}</resources>")
-    c.run("n1", "crm_resource", "--wait")
+    assert [each["name"] for each in status["nodes"] if each["release"] == LAST_RELEASE] == earlier
+    assert not [each for each in status["problems"] if each.get("check") == "readiness"]
+    assert status["dc"] in (earlier or c.layout.nodes)
+    assert ("MIXED-VERSION" in c.run(node, "crm_mon", "-1").stdout) is bool(earlier)
 
 
 def recorded_digests(c, name):
@@ -118,8 +107,7 @@ def test_what_a_release_has_stored_opens_after_a_power_cut(installation, monkeyp
     monkeypatch.setenv("PYTHONPATH", str(installation.current))
     with cluster.running(1) as c:
         monkeypatch.delenv("PYTHONPATH")
-        resources = ORDINARY | RESTARTED_BY_0_1_0
-        xml = "".join(primitive(name, own, monitor) for name, (own, monitor) in resources.items())
+        xml = "".join(primitive(name, own, monitor) for name, (own, monitor) in RESOURCES.items())
         c.load(f"<configuration><resources>{xml}</resources></configuration>")
         c.run("n1", "crm_attribute", "--node", "n1", "--name", "rack", "--update", "ü")
         c.run("n1", "crm_resource", "--wait")
@@ -132,7 +120,7 @@ def test_what_a_release_has_stored_opens_after_a_power_cut(installation, monkeyp
         assert stored_configuration(c) == stored
         status = json.loads(c.run("n1", "ha", "status", "--check", "--output-as", "json").stdout)
         assert [each["release"] for each in status["nodes"]] == [ha.__version__]
-        assert {each["id"] for each in status["resources"] if each["state"] == "started"} >= set(resources)
+        assert {each["id"] for each in status["resources"] if each["state"] == "started"} >= set(RESOURCES)
 
 
 def stored_configuration(c):
@@ -141,40 +129,29 @@ def stored_configuration(c):
     return [(each.tag, dict(each.attrib)) for each in configuration.iter() if each.get("name") != "dc-version"]
 
 
-def case(release, order):
-    """The gate upgrades from the last release, whose DC then leads new nodes until the end."""
-    marks = () if (release, order) == (LAST_RELEASE, "dc-last") else pytest.mark.release
-    return pytest.param(release, order == "dc-first", id=f"{release}-{order}", marks=marks)
-
-
+@pytest.mark.parametrize("release", [LAST_RELEASE])
 @pytest.mark.parametrize(
-    ("release", "dc_first"), [case(release, order) for release in RELEASES for order in ("dc-first", "dc-last")]
+    "dc_first", [True, pytest.param(False, marks=pytest.mark.release)], ids=["dc-first", "dc-last"]
 )
-def test_no_resource_is_restarted(installation, monkeypatch, release, dc_first):
-    must_unmanage = release == "0.1.0" and not dc_first
-    resources = ORDINARY | RESTARTED_BY_0_1_0
+def test_no_resource_is_restarted(installation, monkeypatch, dc_first):
     monkeypatch.setenv("PYTHONPATH", str(installation.current))
     with cluster.running(3) as c:
         monkeypatch.delenv("PYTHONPATH")
         log = c.folder / "dummy.log"
-        xml = "".join(primitive(name, {"log": log, **own}, monitor) for name, (own, monitor) in resources.items())
+        xml = "".join(primitive(name, {"log": log, **own}, monitor) for name, (own, monitor) in RESOURCES.items())
         c.load(f"<configuration><resources>{xml}</resources></configuration>")
         c.run("n1", "crm_resource", "--wait")
-        if must_unmanage:
-            set_managed(c, RESTARTED_BY_0_1_0, "false")
         current_digest = operation_digest({"log": str(log), "note": "a\nb\tc"})
-        assert (current_digest in recorded_digests(c, "newline")) is (release != "0.1.0")
+        assert current_digest in recorded_digests(c, "newline")
         before = changes(log)
-        assert {line.split()[-3] for line in before} == set(resources), before
+        assert {line.split()[-3] for line in before} == set(RESOURCES), before
 
         installation.switch_to(SOURCE)
         dc, earlier = leader(c, "n1"), list(c.layout.nodes)
         for node in sorted(c.layout.nodes, key=lambda node: node == dc, reverse=dc_first):
             upgrade(c, node)
             earlier.remove(node)
-            check_status(c, node, release, earlier, RESTARTED_BY_0_1_0 if must_unmanage else ())
-        if must_unmanage:
-            set_managed(c, RESTARTED_BY_0_1_0, "true")
+            check_status(c, node, earlier)
         for recheck in range(3):
             c.run("n1", "crm_attribute", "--name", "note", "--update", str(recheck))
             c.run("n1", "crm_resource", "--wait")

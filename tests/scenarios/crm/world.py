@@ -21,7 +21,7 @@ from ha.cib import msg as cib
 from ha.crm.core.building import build
 from ha.crm.core.controller import Controller
 from ha.crm.core.dc.triggers import Demand
-from ha.crm.model import FEATURE_SET
+from ha.crm.model import PROTOCOL_VERSION
 from ha.heartbeat.msg import ModuleStatus, NothingRuns
 from ha.ipc import codec
 from ha.lib.machine import (
@@ -199,7 +199,7 @@ class World(Simulation):
             nodes=self.names,
             deadtime_ms=1_000,
             initdead_ms=5_000,
-            feature_set=self.feature_sets.get(name, FEATURE_SET),
+            feature_set=self.feature_sets.get(name, PROTOCOL_VERSION),
             action_limit=self.action_limits.get(name),
         )
         node.subscribed = node.left = False

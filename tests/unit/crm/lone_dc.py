@@ -9,7 +9,7 @@ from ha.ccm.msg import Member, MembershipEvent, View, ViewId
 from ha.cib.msg import Answer, Changed, Leading, Version, Written
 from ha.crm import msg
 from ha.crm.core.building import build
-from ha.crm.model import FEATURE_SET
+from ha.crm.model import PROTOCOL_VERSION
 from ha.lib.machine import Connected, Fired, Local, Received, Remote, Send, Started, Wall
 from ha.lrm.msg import History, OperationResult, Resource
 from ha.te.msg import ActionDone, RequestAction
@@ -106,7 +106,7 @@ class LoneDc:
         return self.machine.member.role.term
 
     def request_join(self, node, incarnation, **fields):
-        fields = {"feature_set": FEATURE_SET, "knows_remote_nodes": True, **fields}
+        fields = {"feature_set": PROTOCOL_VERSION, "knows_remote_nodes": True, **fields}
         self.give(node, msg.JoinRequest(view=self.view.id, term=self._term, incarnation=incarnation, **fields))
 
     def confirmation(self, incarnation, results=(), **fields):

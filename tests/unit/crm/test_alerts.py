@@ -12,7 +12,7 @@ from ha.crm import msg
 from ha.crm.core.controller import Controller
 from ha.crm.core.dc.alert_distribution import MAX_ATTEMPTS
 from ha.crm.core.member.alerts import MAX_SECTION_LENGTH, MAX_WAITING
-from ha.crm.model import FEATURE_SET
+from ha.crm.model import PROTOCOL_VERSION
 from ha.crm.model.alerts import (
     MAX_AGENTS,
     AlertAgent,
@@ -325,7 +325,7 @@ def elected() -> Controller:
     machine, n2 = crmd(), Remote("n2", "crmd")
     view(machine, "n1", "n2")
     machine.step(Received(n2, msg.LeaderIs(view=VIEW, term=0, dc="", established=False)), 3)
-    machine.step(Received(n2, msg.JoinRequest(view=VIEW, term=1, incarnation="i", feature_set=FEATURE_SET)), 3)
+    machine.step(Received(n2, msg.JoinRequest(view=VIEW, term=1, incarnation="i", feature_set=PROTOCOL_VERSION)), 3)
     machine.dc.cib.mark_loaded(Version(0, 1, 0))
     machine.step(Received(n2, msg.JoinConfirm(view=VIEW, term=1, incarnation="i", results=[], running=[])), 3)
     return machine

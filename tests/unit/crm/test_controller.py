@@ -15,7 +15,7 @@ from ha.crm.core.member.agent_metadata import Agent
 from ha.crm.core.member.context import MAX_RETRY_MS, Context, Settings
 from ha.crm.core.member.fsm import MAY_BECOME, Fsm
 from ha.crm.core.member.role import Standing
-from ha.crm.model import FEATURE_SET
+from ha.crm.model import PROTOCOL_VERSION
 from ha.crm.model.configuration import Configuration
 from ha.heartbeat.msg import Deliver, GetNodes, ModuleStatus, Nodes
 from ha.lib.machine import (
@@ -104,7 +104,7 @@ def test_a_member_that_answers_two_offers_is_asked_for_its_history_once() -> Non
     machine, n2 = crmd(), Remote("n2", "crmd")
     view(machine, "n1", "n2")
     machine.step(Received(n2, msg.LeaderIs(view=VIEW, term=0, dc="", established=False)), 3)
-    request = msg.JoinRequest(view=VIEW, term=1, incarnation="n2-1", feature_set=FEATURE_SET, taken=5)
+    request = msg.JoinRequest(view=VIEW, term=1, incarnation="n2-1", feature_set=PROTOCOL_VERSION, taken=5)
     assert [len(sent(machine.step(Received(n2, request), 4), msg.JoinAck)) for _ in range(2)] == [1, 0]
     assert len(sent(machine.step(Fired("join/ack"), 204), msg.JoinAck)) == 1, "it may have been lost"
 
@@ -114,7 +114,7 @@ def test_retries_to_a_slow_member_back_off(timer: str, first_ms: int) -> None:
     machine, n2 = crmd(), Remote("n2", "crmd")
     view(machine, "n1", "n2")
     machine.step(Received(n2, msg.LeaderIs(view=VIEW, term=0, dc="", established=False)), 3)
-    machine.step(Received(n2, msg.JoinRequest(view=VIEW, term=1, incarnation="n2-1", feature_set=FEATURE_SET)), 4)
+    machine.step(Received(n2, msg.JoinRequest(view=VIEW, term=1, incarnation="n2-1", feature_set=PROTOCOL_VERSION)), 4)
     times = [4 + first_ms]
     while times[-1] < 60_000:
         times += [each.deadline for each in machine.step(Fired(timer), times[-1]) if isinstance(each, Arm)]
@@ -306,7 +306,7 @@ def test_a_member_sets_its_feature_set_on_joining_and_when_attrd_reconnects() ->
     for effects in (joined, machine.step(Connected(Local("attrd")), 4)):
         (told,) = sent(effects, UpdateAttribute)
         assert isinstance(told.message, UpdateAttribute)
-        assert (told.message.name, told.message.value) == ("#feature-set", FEATURE_SET)
+        assert (told.message.name, told.message.value) == ("#feature-set", PROTOCOL_VERSION)
 
 
 def test_the_acknowledged_range_ends_before_the_first_pending_report() -> None:

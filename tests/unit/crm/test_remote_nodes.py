@@ -16,7 +16,7 @@ from ha.cib.model.document import Document
 from ha.cib.msg import Answer, Version
 from ha.crm import msg
 from ha.crm.core.dc.pending_actions import ActionPhase
-from ha.crm.model import FEATURE_SET
+from ha.crm.model import PROTOCOL_VERSION
 from ha.crm.model.status import Status
 from ha.lib.machine import Local, Received, Remote
 from ha.lrm.msg import History, OperationResult, Resource, RunOperation
@@ -68,7 +68,11 @@ class Cluster:
 
     def request_join(self, node, incarnation):
         request = msg.JoinRequest(
-            view=VIEW, term=1, incarnation=incarnation, feature_set=FEATURE_SET, knows_remote_nodes=node not in self.old
+            view=VIEW,
+            term=1,
+            incarnation=incarnation,
+            feature_set=PROTOCOL_VERSION,
+            knows_remote_nodes=node not in self.old,
         )
         self.give(Remote(node, "crmd"), request)
 

@@ -8,7 +8,7 @@ from lxml import etree
 
 from ha.cib.msg import Version, Write, Written
 from ha.crm import msg
-from ha.crm.model import FEATURE_SET
+from ha.crm.model import PROTOCOL_VERSION
 from ha.crm.model.start_state import standby_update
 from ha.lib.machine import Local, Received, Remote
 from ha.remote.model import frames
@@ -60,7 +60,7 @@ def test_nothing_starts_on_a_remote_node_until_its_standby_is_stored():
 
 def test_nothing_starts_on_a_member_that_is_still_writing_its_standby():
     cluster = Cluster(fencing=False)
-    vote = msg.JoinRequest(view=VIEW, term=1, incarnation="new", feature_set=FEATURE_SET, awaits_standby=True)
+    vote = msg.JoinRequest(view=VIEW, term=1, incarnation="new", feature_set=PROTOCOL_VERSION, awaits_standby=True)
     cluster.give(Remote("n3", "crmd"), vote)
     assert "starts in standby" in cluster.request("start", node="n3", router="n3")[1]
 

@@ -10,7 +10,7 @@ from msgspec import Struct, structs
 
 from ha.ccm.msg import LayerSettings
 from ha.crm.core.member.batches import Batches
-from ha.crm.model import FEATURE_SET
+from ha.crm.model import PROTOCOL_VERSION
 from ha.crm.msg import Batchable
 from ha.lib.machine import Instant, Local, Message, Outbox, Remote
 
@@ -27,7 +27,7 @@ class Settings(Struct, frozen=True):
     """The nodes of ha.cf in their order. They count until a view lists the nodes."""
     deadtime_ms: int
     initdead_ms: int
-    feature_set: str = FEATURE_SET
+    feature_set: str = PROTOCOL_VERSION
     """Differs from the default only in tests of rolling upgrades."""
     has_tie_breaker: bool = False
     has_ping_tie_breaker: bool = False

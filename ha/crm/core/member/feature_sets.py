@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The CRM feature set of each peer, which decides who may be the DC during a rolling upgrade."""
+"""The feature set of each peer, which is its PROTOCOL_VERSION. It decides who may be the DC during an upgrade."""
 
 from __future__ import annotations
 
