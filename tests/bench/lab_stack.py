@@ -83,7 +83,7 @@ def prepare() -> bool:
 
 def await_toolsd(hosts: Sequence[Any]) -> None:
     """Give starting nodes some time to serve commands. Until then, each poll of their status would start Python."""
-    with contextlib.suppress(TimeoutError):  # The caller's own wait decides. Release 0.1.0 has no toolsd.
+    with contextlib.suppress(TimeoutError):  # The caller's own wait decides.
         wait_until(lambda: all(host.path(TOOLSD_SOCKET).exists() for host in hosts), TOOLSD_TIMEOUT_S, every=0.1)
 
 

@@ -9,8 +9,6 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import pytest
-
 from tests.lab.machines.images import LAST_RELEASE
 from tests.real.support.guest import debian, group, sbd_cluster, sbd_lease
 from tests.real.support.guest.sbd_cluster import SBD_LOG, Setup
@@ -21,11 +19,8 @@ AWAIT_REFUSAL = 'until grep "sbd\'s Pacemaker watcher is connecting" /var/log/he
 OUTLAST_WATCHDOG = f"sleep {2 * WATCHDOG_S}"
 
 
-@pytest.mark.parametrize("release", ["0.3.0", LAST_RELEASE])  # The first does not hold those sockets yet.
-def test_a_node_with_a_diskless_sbd_is_upgraded_reloaded_and_stopped_without_a_reset(
-    tmp_path: Path, release: str
-) -> None:
-    with sbd_cluster.on_corosync(tmp_path, debian.with_sbd_and_release(tmp_path, release), SETUP) as guests:
+def test_a_node_with_a_diskless_sbd_is_upgraded_reloaded_and_stopped_without_a_reset(tmp_path: Path) -> None:
+    with sbd_cluster.on_corosync(tmp_path, debian.with_sbd_and_release(tmp_path, LAST_RELEASE), SETUP) as guests:
         cluster = sbd_lease.Cluster(guests)
         with sbd_lease.undisturbed(guests):
             guests.run("n2", f"dpkg --install {debian.NEW_PACKAGE} && systemctl reload pacemaker")

@@ -18,7 +18,7 @@ operation ran into its timeout.
 cluster    sets up and operates a cluster
 shared     clusters that tests use one after another
 baseline   makes such a cluster ready for the next test, and keeps its history
-cases      the cluster layers and earlier releases as parameters, and which of them the gate runs
+cases      the cluster layers as parameters, and which of them the gate runs
 witness    what really happened, and the rules that hold in every test
 services   the resources of most tests
 page       a web page on a floating address, and a client that counts its gaps

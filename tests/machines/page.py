@@ -36,7 +36,6 @@ resources:
       vip: {{agent: IPaddr2, params: {{ip: {ADDRESS}, cidr_netmask: 24}}}}
       nginx: {{agent: "systemd:nginx"}}
 """
-"""The group is a mapping, which release 0.2.0 reads too."""
 
 
 class Gap(NamedTuple):

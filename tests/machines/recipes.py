@@ -11,7 +11,6 @@ from tests.documents import REPOSITORY
 from tests.lab.hosts import wait_until
 from tests.lab.machines.images import RELEASES
 from tests.lab.machines.layers import Image
-from tests.lab.machines.machine import DOMAIN
 from tests.machines.cluster import TIMEOUT_S, Cluster, booted
 from tests.machines.services import DEVICE
 
@@ -20,9 +19,9 @@ EARLIER = "earlier"
 
 
 @contextlib.contextmanager
-def in_use(image: Image, count: int = 3, domain: str = DOMAIN) -> Iterator[Cluster]:
+def in_use(image: Image, count: int = 3) -> Iterator[Cluster]:
     """Yield a cluster with a fence device and one resource. Resources may stop on every node."""
-    with booted(image, count, domain) as cluster:
+    with booted(image, count) as cluster:
         cluster.create("heartbeat")
         cluster.start("heartbeat")
         cluster.await_nodes(cluster.nodes)

@@ -548,14 +548,13 @@ def test_two_nodes_lose_no_write_and_are_never_called_well() -> None:
 
 
 @release
-def test_a_cluster_of_release_0_4_is_upgraded_by_a_roll() -> None:
-    """That release lets an event run on every server that has it enabled, so the event comes after the cluster."""
-    with in_use(images.with_product(recipe.servers(), "0.4.0")) as cluster:
+def test_a_cluster_of_the_last_release_is_upgraded_by_a_roll() -> None:
+    with in_use(images.with_product(recipe.servers(), images.LAST_RELEASE)) as cluster:
         recipe.prepare(cluster, is_used=False)
         for machine in cluster.machines:
             machine.write(recipe.OWN_SETTINGS_FILE, recipe.OWN_SETTINGS)
             deliver_package(machine)
-        cluster["n1"].write("/root/mariadb.yaml", text_in_release("0.4.0", "docs/examples/mariadb.yaml"))
+        cluster["n1"].write("/root/mariadb.yaml", text_in_release(images.LAST_RELEASE, "docs/examples/mariadb.yaml"))
         cluster.run("n1", "ha apply --merge mariadb.yaml")
         recipe.finish(cluster)
         primary, successor, _ = roles(cluster)

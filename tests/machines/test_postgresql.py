@@ -13,7 +13,6 @@ import pytest
 from tests.lab.client_protocols import PostgreSQL
 from tests.lab.hosts import now, wait_until
 from tests.lab.machines import images
-from tests.lab.machines.machine import DOMAIN
 from tests.lab.writing_client import WritingClient, writing
 from tests.machines import postgresql_recipe as recipe
 from tests.machines.cluster import INSTALL, TIMEOUT_S, Cluster, booted, deliver_package
@@ -40,8 +39,7 @@ EARLIER_FILES = {"postgresql.conf": f">{SETTINGS}/conf.d/replication.conf", "pg_
 def database(
     count: int = 3, release: str = images.CURRENT, *, used: bool = True
 ) -> Iterator[tuple[Cluster, WritingClient]]:
-    domain = DOMAIN if release == images.CURRENT else ""  # The set-up of 0.4.0 prints host names.
-    with in_use(images.with_product(recipe.servers(), release), count, domain) as cluster:
+    with in_use(images.with_product(recipe.servers(), release), count) as cluster:
         forbid_root_login(cluster.machines)
         cluster.run_on_all("rm ~admin/.bashrc")  # The page shows the output of the setup without a login script.
         recipe.prepare(cluster, used=used)
@@ -338,8 +336,8 @@ def test_the_example_of_release_0_3_moves_to_the_new_one_as_the_changelog_says(t
 
 
 @pytest.mark.release  # The gate upgrades a cluster with other services.
-def test_the_recipe_of_release_0_4_is_upgraded_by_a_roll_without_a_restart() -> None:
-    with database(release="0.4.0", used=False) as (cluster, client):
+def test_the_recipe_of_the_last_release_is_upgraded_by_a_roll_without_a_restart() -> None:
+    with database(release=images.LAST_RELEASE, used=False) as (cluster, client):
         primary = await_healthy(cluster)
         read_pid = f"head -n 1 {FOLDER}/main/postmaster.pid"
         before = cluster.run_on_all(read_pid)
@@ -356,8 +354,8 @@ def test_the_recipe_of_release_0_4_is_upgraded_by_a_roll_without_a_restart() -> 
 
 
 @pytest.mark.release  # The gate has a weak synchronous_commit, and a promotion by hand while the cluster runs.
-def test_a_database_of_release_0_4_is_upgraded_and_survives_its_administrator() -> None:
-    with database(release="0.4.0", used=False) as (cluster, client):
+def test_a_database_of_the_last_release_is_upgraded_and_survives_its_administrator() -> None:
+    with database(release=images.LAST_RELEASE, used=False) as (cluster, client):
         for name in cluster.nodes:
             deliver_package(cluster[name])
             cluster.run(name, INSTALL, 3 * TIMEOUT_S)

@@ -114,16 +114,13 @@ def test_three_nodes_reboot_and_a_failed_command_stops_the_roll(layer):
 
 
 @pytest.mark.release  # The earlier release runs this roll. The gate installs and reloads in test_upgrades.py.
-@pytest.mark.parametrize("release", images.PACKAGED_RELEASES)
-def test_the_package_is_upgraded_in_place(release):
+def test_the_package_is_upgraded_in_place():
     install = "apt-get install --yes /root/heartbeat-ha.deb"
-    with serving("heartbeat", image_for("heartbeat", release), count=2) as cluster:
+    with serving("heartbeat", image_for("heartbeat", images.LAST_RELEASE), count=2) as cluster:
         for machine in cluster.machines:
             deliver_package(machine)
         cluster.run_on_all("mv heartbeat-ha_*.deb heartbeat-ha.deb")
         with fetching(cluster) as client, cluster.disturbing():
-            if release == "0.2.0":  # which has no roll
-                cluster.run("n1", install)
             cluster.run("n1", f"ha cluster roll --in-place -- {install}", ROLL_TIMEOUT_S)
         assert client.gaps() == [] and len(client.servers()) == 1
         status = cluster.status("n1")
@@ -131,10 +128,9 @@ def test_the_package_is_upgraded_in_place(release):
 
 
 @pytest.mark.release  # The gate has the records in tests/unit/roll, and both releases in test_upgrades.py.
-@pytest.mark.parametrize("release", [each for each in images.PACKAGED_RELEASES if each != "0.2.0"])
-def test_a_roll_is_continued_by_an_earlier_release_and_the_other_way_round(release):
+def test_a_roll_is_continued_by_the_last_release_and_the_other_way_round():
     roll = "ha cluster roll --in-place -- 'test -e /lab/fixed-$(hostname -s)'"
-    with serving("heartbeat", image_for("heartbeat", release), count=2) as cluster:
+    with serving("heartbeat", image_for("heartbeat", images.LAST_RELEASE), count=2) as cluster:
         deliver_package(cluster["n1"])
         with fetching(cluster) as client, cluster.disturbing():
             cluster.run("n1", f"{INSTALL} && ha resource set nginx --meta is-managed=false")  # a problem that lasts

@@ -55,9 +55,8 @@ def test_a_grant_does_not_survive_a_power_cut(shared):
 
 
 @pytest.mark.release  # The gate has the test above, and a ticket in the upgrade of test_upgrades.py.
-@pytest.mark.parametrize("release", images.PACKAGED_RELEASES)
-def test_a_grant_survives_the_upgrade_and_not_a_power_cut(release):
-    with running("heartbeat", image_for("heartbeat", release), count=2) as cluster:
+def test_a_grant_survives_the_upgrade_and_not_a_power_cut():
+    with running("heartbeat", image_for("heartbeat", images.LAST_RELEASE), count=2) as cluster:
         make_a_site(cluster)
         for machine in cluster.machines:
             deliver_package(machine)

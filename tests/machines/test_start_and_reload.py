@@ -85,7 +85,7 @@ def test_the_unit_depends_on_corosync_only_on_that_layer():
         assert_fails(cluster, "start", "corosync is not running")
         cluster.run("n1", "systemctl unmask corosync && systemctl start heartbeat")
 
-        # Release 0.2.0 wrote no drop-in, so the reload that upgrades it must do so.
+        # A reload writes the drop-in again.
         cluster.run("n1", "rm -r /run/systemd/system/heartbeat.service.d && systemctl daemon-reload")
         cluster.run("n1", "systemctl reload heartbeat && corosync-cfgtool -H 2>&1 | grep 'Could not shutdown'")
         cluster.run("n1", "systemctl stop corosync && ! rmd --status")

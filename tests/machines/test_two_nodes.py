@@ -5,16 +5,14 @@ import pytest
 
 from ha.lib.log_events import FencingFailed
 from tests.lab.hosts import wait_until
+from tests.lab.machines.images import LAST_RELEASE
 from tests.machines import services
 from tests.machines.cases import LAYERS
 from tests.machines.cluster import INSTALL, TIMEOUT_S, booted, deliver_package, image_for
 from tests.machines.key_rotation import await_locked_out, interrupt_rotation
 from tests.machines.witness import logged_events
 
-STOPPING_RELEASE = "0.3.0"
-"""The last release in which the survivor of two nodes stops its resources."""
 OLD, NEW = "n1", "n2"
-GRACE_S = 1
 ONE_ON_EACH = f"""<configuration>
 <resources><primitive id="mail" class="ocf" provider="lab" type="probe"/></resources>
 <constraints>
@@ -83,10 +81,10 @@ def test_the_survivor_keeps_and_restarts_its_services_while_it_cannot_fence(shar
 
 
 def start_mixed_pair(cluster, layer):
-    """Run the group on the node with the earlier release, and the resource `mail` on the other."""
+    """Run the group on the node with the last release, and the resource `mail` on the other."""
     deliver_package(cluster[NEW])
     cluster.run(NEW, INSTALL)
-    assert STOPPING_RELEASE in cluster.run(OLD, "ha --version")
+    assert LAST_RELEASE in cluster.run(OLD, "ha --version")
     cluster.create(layer)
     cluster.start(layer)
     cluster.add_services()
@@ -122,54 +120,39 @@ def test_in_a_split_the_dc_fences_its_peer_and_takes_over(shared):
         assert places(cluster) == ([OLD], [NEW])
 
 
-def split_with_failing_fencing(cluster, dc, other):
+def split_with_failing_fencing(cluster):
+    """Each node keeps its own services, and starts none of its peer's."""
     cluster.witness.unfenceable.update(cluster.nodes)
     cluster.switch.has_power = False
-    cluster.machines.partition([dc])
-    await_failed_fencing(cluster[other])
-    wait_until(lambda: not cluster.hosts_of(services.GROUP[0]), TIMEOUT_S, every=0.5, what=f"{OLD} stops the group")
-    assert places(cluster) == ([], [NEW])
+    with cluster.disturbing():
+        cluster.machines.partition([OLD])
+        await_failed_fencing(cluster[NEW])
+        assert places(cluster) == ([OLD], [NEW])
+        cluster.machines.heal()
+    cluster.switch.has_power = True
 
 
-def split_without_fencing(cluster, dc, other):
-    """A DC of the earlier release has committed both nodes to stop, so its peer must not keep anything."""
-    expected = [], [NEW] if dc == NEW else []
-    cluster.machines.partition([dc])
-    wait_until(lambda: places(cluster) == expected, TIMEOUT_S, every=0.5, what=f"the services run on {expected}")
-    with pytest.raises(TimeoutError):
-        wait_until(lambda: places(cluster) != expected, 3 * GRACE_S, every=0.5)
-
-
-SPLITS = {
-    "working": split_with_working_fencing,
-    "failing": split_with_failing_fencing,
-    "disabled": split_without_fencing,
-}
-
-
-@pytest.mark.release  # The gate splits a pair of one release, and runs two releases side by side in an upgrade.
+@pytest.mark.release
 @pytest.mark.parametrize("layer", LAYERS)
-@pytest.mark.parametrize("fencing", SPLITS)
-def test_a_split_with_an_earlier_release_runs_nothing_twice(layer, fencing):
-    """Each release is the DC before one split. On the built-in layer it is also the DC after the healing.
+def test_a_pair_with_the_last_release_survives_splits_and_the_loss_of_its_dc(layer):
+    """The node of the last release is the DC whenever it is a member. The witness checks that nothing ran twice."""
 
-    The witness checks that nothing ran twice.
-    """
-    with booted(image_for(layer, STOPPING_RELEASE), 2) as cluster:
+    def assert_is_whole():
+        assert (cluster.status(NEW)["dc"], places(cluster)) == (OLD, ([OLD], [NEW]))
+        cluster.check_services()
+
+    with booted(image_for(layer, LAST_RELEASE), 2) as cluster:
         start_mixed_pair(cluster, layer)
-        if fencing == "disabled":
-            cluster.run(OLD, f"ha option set stonith-enabled=false takeover-grace={GRACE_S}s")
-        first = cluster.status(OLD)["dc"]
-        (second,) = set(cluster.nodes) - {first}
-        for dc, other in ((first, second), (second, first)):
-            if cluster.status(dc)["dc"] != dc:
-                with cluster.disturbing(*cluster.nodes):
-                    cluster.run(other, "systemctl restart heartbeat")
-            assert (cluster.status(dc)["dc"], places(cluster)) == (dc, ([OLD], [NEW]))
-            with cluster.disturbing(*cluster.nodes):
-                SPLITS[fencing](cluster, dc, other)
-                cluster.machines.heal()
-            assert places(cluster) == ([OLD], [NEW])
-            assert cluster.status(dc)["dc"] == dc or layer == "corosync"
-            cluster.switch.has_power = True
-            cluster.check_services()
+        assert_is_whole()
+
+        with cluster.disturbing(*cluster.nodes):
+            split_with_working_fencing(cluster, OLD, NEW)
+            cluster.machines.heal()
+        assert_is_whole()
+
+        with cluster.disturbing(*cluster.nodes):
+            cluster.cut_power(OLD)
+        assert_is_whole()
+
+        split_with_failing_fencing(cluster)
+        assert_is_whole()

@@ -2,15 +2,11 @@
 """A node holds its watchdog's lease only where a peer can rely on it, also while that changes."""
 
 import pytest
-from msgspec.structs import replace
 
-from ha.lib.machine import Send
 from ha.sim.agents import Misbehaviour
 from ha.sim.power import SwitchFault
 from ha.sim.verdicts import Verdicts
-from ha.stonith.msg import SelfFencingOption
 from tests.scenarios.watchdog_cluster import WAIT_S, WithWatchdogs
-from tests.sim.planted import Plant, Planted
 
 pytestmark = pytest.mark.heavy
 
@@ -95,27 +91,3 @@ def test_a_lease_lasts_until_the_peers_have_stored_that_it_is_no_longer_needed()
     cluster.isolate("n3")
     cluster.run(WAIT_S)
     assert cluster.resets() == ["n3"]
-
-
-class AlwaysHolds(Planted):
-    """Release 0.4.0 holds a lease whenever the option is set."""
-
-    worker, nodes = "stonithd", ("n2",)
-
-    def filter_effects(self, event, effects, now):
-        return [self._without_reason(each) for each in effects]
-
-    def _without_reason(self, effect):
-        if not (isinstance(effect, Send) and isinstance(effect.message, SelfFencingOption)):
-            return effect
-        return replace(effect, message=replace(effect.message, why_no_lease=""))
-
-
-@pytest.mark.parametrize(("home", "calls"), [("n1", []), ("n2", ["stop web n2"])])
-def test_of_a_pair_with_different_rules_the_node_with_a_lease_stops_and_none_takes_over(home, calls):
-    cluster = WithWatchdogs(2, home, SWITCH, "fencing_topology n2: switch", wrap=Plant("", AlwaysHolds, "").wrap)
-    assert holders(cluster) == ["n2"]
-    cluster.break_switch(SwitchFault("fails"))
-    cluster.cut("n1", "n2")
-    cluster.run(2 * WAIT_S)
-    assert (cluster.resets(), cluster.calls) == ([], calls)

@@ -5,9 +5,8 @@ from __future__ import annotations
 
 import pytest
 
-from ha.heartbeat.msg import DetectPowerOff
 from ha.lib.log_events import NodeDead
-from ha.lib.machine import Execute, Fence, Local, Note, Received
+from ha.lib.machine import Execute, Fence, Note
 from ha.sim.cluster import Cluster
 from ha.sim.configuration import to_xml
 from ha.sim.power import StatusFault, SwitchFault
@@ -321,16 +320,6 @@ def test_it_is_off_unless_set_and_follows_the_configuration():
         guests.story.begin()
         guests.pause("n3", 3)
         assert len(guests.story.questions) == questions and bool(guests.obstacles()) == bool(questions)
-
-
-@pytest.mark.heavy
-@pytest.mark.parametrize("older", ["n2", "n3"])
-def test_a_node_that_does_not_announce_the_feature_turns_it_off(older):
-    guests = Guests()
-    guests.process(older, "heartbeat").post(Received(Local("stonithd"), DetectPowerOff(is_enabled=False)))
-    guests.run(2)
-    assert f"{older} has an earlier release" in guests.obstacles()["n3"]
-    assert guests.lose("n3")["n3 dead"] > DEADTIME_S and guests.story.questions == []
 
 
 @pytest.mark.heavy

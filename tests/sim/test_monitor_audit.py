@@ -11,7 +11,7 @@ from ha.sim.adapters.lrm import spool
 from ha.sim.agents import Misbehaviour
 from ha.sim.configuration import to_xml
 from tests.sim.planted import Planted
-from tests.sim.test_node_reports import WEB, EarlierRelease, cluster_with
+from tests.sim.test_node_reports import WEB, cluster_with
 
 pytestmark = pytest.mark.heavy_repeats
 
@@ -168,9 +168,8 @@ def test_an_account_from_before_a_transition_is_discarded():
 
 
 @pytest.mark.heavy
-@pytest.mark.parametrize("bug", [LateAccounts, EarlierRelease])
-def test_a_node_without_an_account_is_left_alone(bug):
-    cluster = cluster_with(WEB, bug)
+def test_a_node_without_an_account_is_left_alone():
+    cluster = cluster_with(WEB, LateAccounts)
     assert cluster.state("n1").dc != "n2"
     cluster.world.run_for(2 * REPAIR_MS)
     assert repairs(cluster) == []

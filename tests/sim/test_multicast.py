@@ -7,11 +7,10 @@ from collections import Counter, defaultdict
 from random import Random
 
 import pytest
-from msgspec.structs import replace
 
 from ha.attrd.msg import ClearNode
 from ha.ccm.core import multicast, multicast_queue, review
-from ha.ccm.msg import WINDOW, Casts, MembershipEvent, Reach
+from ha.ccm.msg import WINDOW, MembershipEvent
 from ha.lib.machine import Effect, Event, Received, Remote
 from ha.sim.cluster import Cluster
 from ha.sim.process import Process
@@ -20,7 +19,6 @@ from ha.sim.stack import make_world
 from ha.sim.workers import Wrap
 from ha.sim.world import Watcher
 from tests.marking import marked
-from tests.sim.planted import Planted
 
 NODES = ["n1", "n2", "n3", "n4"]
 
@@ -134,27 +132,6 @@ def test_streams_of_ccms_that_are_long_gone_are_forgotten(monkeypatch: pytest.Mo
         group.world.run_for(1_000)
     assert group.heard["n1"] == list("abcd")
     assert len(group.cluster.process("n1", "ccm").machine.multicaster._streams) == 2
-
-
-class OlderN3(Planted):
-    """A ccm among whose peers n3 is of a release without multicast."""
-
-    def hears(self, event: Event) -> Event | None:
-        match event:
-            case Received(_, Casts()):
-                assert self.node != "n3"
-            case Received(Remote("n3"), Reach(reports=(own, *others)) as reach):
-                return replace(event, message=replace(reach, reports=(replace(own, multicasts=False), *others)))
-        return event
-
-
-@pytest.mark.heavy
-def test_a_member_of_an_older_release_receives_multicasts_too() -> None:
-    group = Group(wrap=lambda node, worker, machine: OlderN3(machine, node) if worker == "ccm" else machine)
-    words = [str(number) for number in range(WINDOW + 5)]
-    group.send("n2", *words)
-    group.world.run_for(2_000)
-    assert group.heard == dict.fromkeys(NODES, words)
 
 
 @pytest.mark.heavy

@@ -2,12 +2,11 @@
 """A program on any node gets each member's report of its workers and operations, or the reason why there is none."""
 
 import pytest
-from msgspec.structs import replace
 
 import ha
 from ha.cib.msg import Write
 from ha.client.source.member_reports import reports_from
-from ha.crm.msg import GetState, Relay, State
+from ha.crm.msg import GetState, State
 from ha.lib.machine import Arm, Received
 from ha.lrm.msg import GetAccount
 from ha.sim.agents import Misbehaviour
@@ -154,24 +153,6 @@ def test_stopped_and_frozen_workers_are_named(layer):
     cluster.world.run_for(500)
     assert ask(cluster, "n2").gap == "crmd down"
     assert ask(cluster, "n9").gap == "not a member"
-
-
-class EarlierRelease(Planted):
-    """Ignores the field that it does not know, as the codec does."""
-
-    worker = "crmd"
-
-    def filter_event(self, event):
-        if isinstance(event, Received) and isinstance(event.message, Relay):
-            request = replace(event.message.request, with_report=False)
-            return replace(event, message=replace(event.message, request=request))
-        return event
-
-
-@pytest.mark.heavy
-def test_an_earlier_release_answers_at_once_without_a_report():
-    found = ask(cluster_with(WEB, EarlierRelease), "n2")
-    assert (found.gap, found.release, found.report) == ("earlier release", "0.2.0", None)
 
 
 def test_without_the_own_crmd_nothing_is_claimed_about_the_others():

@@ -4,15 +4,13 @@
 from __future__ import annotations
 
 import pytest
-from msgspec.structs import replace
 
-from ha.ccm.msg import AskToVouch, GetViewProof, MembershipEvent, Reach, ViewProof
+from ha.ccm.msg import GetViewProof, MembershipEvent, ViewProof
 from ha.ipc import codec
 from ha.lib.machine import Local, Received
 from ha.sim.cluster import Cluster
 from ha.sim.stack import make_world
 from ha.sim.world import Watcher
-from tests.sim.planted import Planted
 
 
 class Layer(Watcher):
@@ -44,46 +42,23 @@ class Layer(Watcher):
         return self.proofs
 
 
-class EarlierRelease(Planted):
-    """Presents every peer as one that does not know AskToVouch."""
-
-    def filter_event(self, event):
-        assert not (isinstance(event, Received) and isinstance(event.message, AskToVouch))
-        if isinstance(event, Received) and isinstance(event.message, Reach):
-            reports = tuple(replace(report, vouches=False) for report in event.message.reports)
-            return replace(event, message=replace(event.message, reports=reports))
-        return event
-
-
-def earlier(node, worker, machine):
-    return EarlierRelease(machine, node) if worker == "ccm" else machine
-
-
-VARIANTS = [
-    pytest.param({"ground": "heartbeat"}, id="heartbeat"),
-    pytest.param({"ground": "corosync"}, id="corosync"),
-    pytest.param({"wrap": earlier}, id="earlier release"),
-]
-
-
-@pytest.mark.parametrize("options", VARIANTS)
-def test_a_member_gets_one_proof_although_another_ccm_is_paused(options):
-    layer = Layer(3, **options)
+@pytest.mark.parametrize("ground", ["heartbeat", "corosync"])
+def test_a_member_gets_one_proof_although_another_ccm_is_paused(ground):
+    layer = Layer(3, ground=ground)
     layer.cluster.process("n3", "ccm").freeze()
     assert [proof.quorate for proof in layer.ask("n1")] == [True]
 
 
-@pytest.mark.parametrize("options", VARIANTS)
-def test_a_partitioned_node_gets_no_proof_of_quorum_even_before_it_notices(options):
-    layer = Layer(3, **options)
+@pytest.mark.parametrize("ground", ["heartbeat", "corosync"])
+def test_a_partitioned_node_gets_no_proof_of_quorum_even_before_it_notices(ground):
+    layer = Layer(3, ground=ground)
     assert layer.ask("n1")
     layer.cluster.isolate("n1")
     assert [proof.quorate for proof in layer.ask("n1", 6_000)] == [False]
 
 
-@pytest.mark.parametrize("options", [VARIANTS[0], VARIANTS[2]])
-def test_a_node_whose_heartbeat_is_paused_gives_up_its_quorum_for_lack_of_proof(options):
-    layer = Layer(3, **options)
+def test_a_node_whose_heartbeat_is_paused_gives_up_its_quorum_for_lack_of_proof():
+    layer = Layer(3)
     layer.cluster.process("n1", "heartbeat").freeze()
     assert [proof.quorate for proof in layer.ask("n1", 6_000)] == [False]
 
@@ -94,9 +69,8 @@ def test_a_node_with_quorum_of_its_own_needs_no_peer():
     assert [proof.quorate for proof in layer.ask("n1", 5)] == [True]
 
 
-@pytest.mark.parametrize("options", [{}, {"wrap": earlier}])
-def test_a_silent_member_whose_answer_is_needed_is_excluded_before_a_lease_would_expire(options):
-    layer = Layer(2, tie_breaker="register", **options)
+def test_a_silent_member_whose_answer_is_needed_is_excluded_before_a_lease_would_expire():
+    layer = Layer(2, tie_breaker="register")
     layer.cluster.process("n2", "ccm").freeze()
     assert not layer.ask("n1", 2_400)
     layer.world.run_for(1_000)

@@ -56,7 +56,6 @@ class FakeNode:
         """Of the agents' calls that fail, by "ACTION RESOURCE" or "ACTION RESOURCE NODE"."""
         self.calls = []
         """What the agents and fence devices have done, such as "start web n1" and "fence n2"."""
-        self.earlier_release = set()
         self.retries = ()
         """If set, the DC is never idle, and gives these reasons."""
         self.on_request = lambda request: None
@@ -82,7 +81,6 @@ class FakeNode:
                 self._clean_up(request)
                 return Done(request_id=request.request_id)
             case FollowTrial(node=node):
-                assert node not in self.earlier_release
                 for each in request.validations:
                     self._call("validate-all", each.resource.id, node)
                 oldest, self._results[node] = self._results[node][:1], self._results[node][1:]
@@ -110,7 +108,7 @@ class FakeNode:
     def _state(self, request):
         if request.node == "dc":
             self.settle()
-        report = None if request.node in self.earlier_release else NodeReport(release=__version__)
+        report = NodeReport(release=__version__)
         return State(
             request_id=request.request_id, node=request.node, fsm="S_IDLE", dc="n1", idle=not self.retries,
             is_backing_off=bool(self.retries), waits=self.retries, report=report,

@@ -23,9 +23,9 @@ CODE_NAMES = {"12": "bookworm", "13": "trixie"}
 DEBIAN = os.environ.get("HA_DEBIAN", "12")
 """The version of Debian for the tests that name none."""
 RELEASES = {"0.1.0": "47458961", "0.2.0": "a562895f", "0.3.0": "2e44638e", "0.4.0": "29b58712", "0.5.0": "ebf94453"}
+"""The commit of each release. What any of them has stored must open."""
 *_, LAST_RELEASE = RELEASES
-PACKAGED_RELEASES = tuple(RELEASES)[1:]
-"""Release 0.1.0 had no package."""
+"""The only release beside which the working tree must run."""
 CURRENT = "current"
 """In place of a release: the working tree."""
 SPARE_PACKAGES = "/srv/packages"
@@ -239,9 +239,10 @@ def beside_pacemaker_3() -> Image:
 
 
 @functools.cache
-def first_release() -> Image:
-    """Return Debian after the `make install` of release 0.1.0, which had no package."""
-    return compiler().extended(f"installed-010-{DEBIAN}", f"{UNPACK} && make install", {"source.tar": source("0.1.0")})
+def last_release_from_source() -> Image:
+    """Return Debian after the `make install` of the last release."""
+    files = {"source.tar": source(LAST_RELEASE)}
+    return compiler().extended(f"installed-last-{DEBIAN}", f"{UNPACK} && {OMIT_SITE} && make install", files)
 
 
 def with_source(image: Image) -> Image:
@@ -279,7 +280,7 @@ def build_all() -> None:
         beside_pacemaker_3,
         lambda: with_product(debian(), LAST_RELEASE),
         lambda: with_product(pacemaker()),
-        lambda: with_source(first_release()),
+        lambda: with_source(last_release_from_source()),
         lambda: with_packages(debian(), "lintian"),
         lambda: with_packages(debian(), "logrotate"),
         lambda: [with_package_lists(version) for version in CODE_NAMES],

@@ -8,7 +8,6 @@ import signal
 import socket
 import ssl
 import subprocess
-import sys
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
@@ -17,7 +16,6 @@ import pytest
 from ha.cib.language.checks import for_operation
 from ha.lrm.model.execution import CHECK_JOB_PREFIX
 from ha.lrm.msg import OperationResult
-from ha.runner import network_check
 from ha.runner.spool import Spool
 from tests.real.support.lrm_node import PATIENCE_S, lrm_node
 from tests.real.support.waiting import wait_for
@@ -166,18 +164,6 @@ def test_a_hanging_check_holds_up_no_other_and_its_killed_runner_is_no_failure(n
             wait_for(lambda: not os.path.exists(f"/proc/{former}/exe"), "the new lrmd has killed the attempt")
         with silent.accept()[0]:
             assert failure(node, "http", f"https://{place}/", "100ms") == "no answer within 100 ms"
-
-
-def test_an_lrmd_of_an_earlier_release_can_start_the_check_as_a_program():
-    def run(target, *arguments):
-        argv = [sys.executable, "-I", "-S", network_check.__file__, *arguments]
-        done = subprocess.run(argv, input=target, capture_output=True, text=True, check=False)
-        return done.returncode, done.stdout + done.stderr
-
-    with serving() as server:
-        assert run(server.place, "tcp", "15000", "") == (0, "")
-        assert run(f"http://{server.place}/200", "http", "15000", "shop", "401") == (1, "HTTP status 200, expected 401")
-        assert run(f"http://{server.place}/slow-body", "http", "50") == (-signal.SIGALRM, "")
 
 
 def test_a_command_gives_its_reason(node):

@@ -4,7 +4,6 @@
 from collections import Counter
 
 import pytest
-from msgspec.structs import replace
 
 from ha.ccm.msg import MembershipEvent
 from ha.crm import msg as crm
@@ -19,19 +18,14 @@ UNFENCED = options(stonith_enabled="false", takeover_grace="0")
 
 
 class CountingWorld(World):
-    """Counts the messages between crmds. The nodes of `first_release` neither announce batches nor read them."""
+    """Counts the messages between crmds."""
 
-    def __init__(self, first_release=()):
+    def __init__(self):
         super().__init__(*NODES, decide=decide)
-        self.first_release = first_release
         self.envelopes = 0
         self.contents = Counter()
 
     def _remote(self, source, target, message):
-        if source in self.first_release or target in self.first_release:
-            assert not isinstance(message, crm.Batch | crm.Ping | crm.Pong), f"{source} to {target}"
-            if isinstance(message, crm.JoinOffer | crm.JoinRequest):
-                message = replace(message, reads_batches=False)
         self.envelopes += 1
         self.contents.update(map(type, message.messages if isinstance(message, crm.Batch) else [message]))
         super()._remote(source, target, message)
@@ -42,8 +36,8 @@ def resources(count):
     return f"<resources>{''.join(map(each.format, range(count)))}</resources>"
 
 
-def idle_world(count=0, first_release=()):
-    world = CountingWorld(first_release)
+def idle_world(count=0):
+    world = CountingWorld()
     world.configure(UNFENCED + resources(count))
     for name in NODES:
         world.start(name)
@@ -92,15 +86,6 @@ def test_batches_that_were_lost_are_sent_again(direction):
     world.run(2_000)
     world.cut = set()
     assert world.settle() < 5_000
-    assert_all_run_once(world, 40)
-
-
-@pytest.mark.parametrize("first_release", ["n1", "n2"], ids=["as DC", "as member"])
-def test_a_node_of_the_first_release_gets_only_single_messages(first_release):
-    world = idle_world(first_release=(first_release,))
-    world.sent_late_ms["n2"] = 1_500
-    begin_burst(world, 40)
-    world.settle()
     assert_all_run_once(world, 40)
 
 

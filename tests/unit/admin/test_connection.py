@@ -144,7 +144,7 @@ def test_a_failed_login_is_tried_once_for_each_step(shell, n2):
     assert len(n2.logins()) == 2
 
 
-@pytest.mark.parametrize("refusal", ["exit 2", "exec sleep 600"], ids=["an earlier release", "a start that hangs"])
+@pytest.mark.parametrize("refusal", ["exit 2", "exec sleep 600"], ids=["a start that fails", "a start that hangs"])
 def test_a_node_without_the_server_gets_a_login_for_each_step(shell, n2, monkeypatch, refusal):
     monkeypatch.setattr(connection, "START_TIMEOUT_S", 0.2)
     n2.install("ha", f"""[ "$*" = "keys serve-rotation" ] || {refusal}; cat; echo; echo '{{"answer": true}}'""")

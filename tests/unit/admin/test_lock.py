@@ -195,18 +195,6 @@ def test_a_machine_that_is_a_node_under_another_name_does_not_exclude_itself(she
     assert not refusal(Shell(shells["n1"].root, "new-host"))
 
 
-def test_a_roll_of_release_0_3_0_is_not_mistaken_for_the_last_holder(shells):
-    with held_by_a_process(shells["n2"]) as holder:
-        assert subprocess.run(["flock", "--nonblock", shells["n2"].root.path(LOCK), "true"], check=False).returncode
-        holder.kill()
-    with subprocess.Popen(
-        ["flock", shells["n2"].root.path(LOCK), "sh", "-c", "echo; cat"], stdin=subprocess.PIPE, stdout=subprocess.PIPE
-    ) as roll:
-        roll.stdout.readline()
-        for name in ("n1", "n2"):
-            assert refusal(shells[name]).startswith("a roll of release 0.3.0 is running on n2.")
-
-
 def test_of_commands_that_begin_together_exactly_one_runs(shells):
     all_have_locked, refused = threading.Barrier(len(NAMES), timeout=60), threading.Semaphore(0)
 

@@ -265,14 +265,6 @@ def test_an_error_that_release_0_3_has_reported_is_not_repeated_and_ends_when_it
     assert story.after(60) == ["OVER: overdue by 61 s"]
 
 
-def test_release_0_3_finds_its_keys_in_the_history(story):
-    story.words = lambda: "overdue by 99 s"
-    story.after(60, OVERDUE)
-    story.after(60, OVERDUE)
-    (case,) = story.history.cases
-    assert case.errors == case.mentioned == story.history.first_seen_ms.keys() == {"overdue by ", "monitor-overdue:web"}
-
-
 def test_a_new_dc_leaves_out_the_facts_of_an_earlier_incident(story):
     story.lose("n3")  # only the DC of that time has logged the end of this recovery
     story.log(logged.NodeFenced("n3"))
@@ -350,16 +342,6 @@ def test_the_other_side_ends_the_incident_of_a_sender_that_was_partitioned_and_f
         assert (minority.sent[-1].state, story.sent[-1].state) == ("problem", "over")
         assert minority.sent[-1].incident == story.sent[-1].incident
     assert len({each.incident for each in story.sent}) == 2
-
-
-def test_beside_release_0_3_an_incident_has_the_id_that_it_would_choose(story):
-    story.after(60)
-    story.release = "0.3.0"
-    story.fail("web")
-    story.after(2, down=["web"])
-    story.history.cases[0].incident = ""  # as that release stores it
-    story.after(60)
-    assert story.sent[0].incident == story.sent[1].incident
 
 
 def power_cut(story, waited_s):

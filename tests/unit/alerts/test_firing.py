@@ -21,15 +21,6 @@ def test_a_sample_outlasts_the_default_group_interval():
     assert datetime.datetime.fromisoformat(alert["endsAt"]).timestamp() - NOW_MS / 1000 > 300
 
 
-def test_an_end_whose_beginning_release_0_4_has_sent_is_held_too():
-    message, record = firing.outgoing({}, OVER, NOW_MS)
-    assert (message.state, record) == ("update", {"one": Firing(NOW_MS, OVER)})
-
-
-def test_an_alert_that_release_0_4_has_ended_is_forgotten():
-    assert firing.current({"one": Firing(0), "two": Firing(0)}, [PROBLEM], NOW_MS) == {"one": Firing(0)}
-
-
 def test_a_case_that_is_open_again_is_not_ended():
     record = {"one": Firing(0, OVER)}
     assert (firing.ends(record, []), firing.ends(record, [PROBLEM])) == ([OVER], [])

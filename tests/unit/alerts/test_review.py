@@ -4,18 +4,14 @@
 import os
 
 import pytest
-from msgspec.structs import replace
 
 from ha.attrd.msg import AwaitAttribute, UpdateAttribute, Updated
-from ha.client.alerts import review
 from ha.client.alerts.courier import MAX_PAUSE_MS, Courier
 from ha.client.alerts.model import DeliveryError, Refused
 from ha.client.alerts.review import LOOK_BACK_MS, MAX_UNSENT, RETRY_FOR_MS, Review
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.problems import warning
 from ha.client.source import alert_deliveries
-from ha.client.status.reading import read_status
 from ha.lib import log_events as logged
 from ha.logd.model import text_line
 from ha.logd.msg import Record
@@ -306,19 +302,6 @@ def test_the_case_of_a_partition_without_quorum_is_ended_although_its_history_is
     dc.clock.sleep(60)
     assert [dc.review(), dc.review()] == [["over"], []]
     assert dc.received[0].incident == dc.received[1].incident
-
-
-def test_a_warning_gets_its_end_although_release_0_3_has_rewritten_the_history(dc, monkeypatch):
-    problems = [replace(warning("link-down", ["eth1"], "eth1 is down"), check="readiness")]
-    monkeypatch.setattr(review, "read_status", lambda root: replace(read_status(root), problems=tuple(problems)))
-    dc.review()
-    dc.clock.sleep(600)
-    assert dc.review() == ["problem"]
-    del dc.node.attributes[min(key for key in dc.node.attributes if key[0] == review.HISTORY_NODE)]
-    problems.clear()
-    dc.review()
-    dc.clock.sleep(60)
-    assert dc.review() == ["over"] and dc.received[-1].incident == dc.received[0].incident
 
 
 def test_a_power_cut_is_reported_whole_although_it_is_older_than_the_alert_and_the_look_back(dc):

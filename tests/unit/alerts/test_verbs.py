@@ -138,8 +138,6 @@ def test_an_alert_that_cannot_be_sent_is_added_with_a_warning(node, tmp_path):
     (tmp_path / "sendmail").touch(0o755)
     assert warnings("mail", "root") == ""
     assert "install the agent" in warnings("/missing")
-    node.earlier_release.add("n2")
-    assert "upgrade n2" in warnings("webhook", HOOK)
 
 
 def test_the_outcome_of_a_sample_is_recorded_for_the_status(node):
@@ -214,8 +212,3 @@ def test_parameters_that_release_0_3_0_accepted_only_get_a_warning(node, params,
 def test_an_unusable_format_is_refused_as_an_argument_of_its_own(node, form, error):
     with pytest.raises(ClientError, match=error):
         configuration.add(node.root, "new", "webhook", [HOOK], format=form)
-
-
-def test_a_format_gets_a_warning_while_a_node_would_ignore_it(node):
-    node.earlier_release.add("n2")
-    assert "ignores the format" in configuration.add(node.root, "new", "webhook", [HOOK], format="ntfy").warnings[-1]

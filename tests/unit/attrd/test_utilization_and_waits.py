@@ -1,12 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Transient utilization, and waiting for every member, also beside nodes of release 0.2.0."""
+"""Transient utilization, and waiting for every member."""
 
 import pytest
-from msgspec.structs import replace
 
-from ha.attrd.core.context import INVALID_PARAMETER, TIMED_OUT, UNIMPLEMENTED
+from ha.attrd.core.context import INVALID_PARAMETER, TIMED_OUT
 from ha.attrd.core.requests import REQUEST_TIMEOUT_MS
-from ha.attrd.msg import AskTable, AwaitAttribute, QueryAttributes, Spread, Table, Updated
+from ha.attrd.msg import AwaitAttribute, QueryAttributes, Spread, Updated
 from ha.ipc import codec
 from tests.unit.attrd.test_attrd import cluster, update
 from tests.unit.attrd.world import World
@@ -14,25 +13,20 @@ from tests.unit.attrd.world import World
 WAIT = AwaitAttribute(request_id="w", name="x")
 
 
-class Mixed(World):
-    """The node `old` lacks the fields that came after release 0.2.0, and the node `deaf` gets no new values."""
+class WithDeafNode(World):
+    """The node `deaf` gets no new values."""
 
-    def __init__(self, old=""):
+    def __init__(self):
         super().__init__("n1", "n2", "n3")
-        self.old, self.deaf, self.missed = old, "", []
+        self.deaf, self.missed = "", []
         self.start(*self.names)
         self.run(1000)
 
     def _deliver(self, sender, receiver, body):
-        message = codec.decode(body)
-        if isinstance(message, Table) and sender == self.old:
-            message = replace(message, knows_utilization=False)
-        if isinstance(message, AskTable) and receiver == self.old:
-            message = replace(message, only=())
-        if isinstance(message, Spread) and receiver == self.deaf:
+        if isinstance(codec.decode(body), Spread) and receiver == self.deaf:
             self.missed.append((sender, receiver, body))
         else:
-            super()._deliver(sender, receiver, codec.encode(message))
+            super()._deliver(sender, receiver, body)
 
     def catch_up(self):
         self.deaf = ""
@@ -73,19 +67,8 @@ def test_utilization_cannot_take_a_name_of_the_cluster(name):
     assert cluster("n1").ask("n1", update("a", name, "1", utilization=True)).rc == INVALID_PARAMETER
 
 
-def test_utilization_is_refused_only_for_a_node_that_is_not_upgraded_yet():
-    world = Mixed(old="n2")
-    assert world.ask("n1", update("a", "cpu", "4", "n2", utilization=True)).rc == UNIMPLEMENTED
-    assert world.ask("n1", update("b", "cpu", "4", "n3", utilization=True)).rc == 0
-    assert (capacity(world, "n2"), capacity(world, "n3")) == ({}, {"cpu": "4"})
-    world.old = ""
-    world.restart_worker("n2")
-    world.run()
-    assert world.ask("n1", update("c", "cpu", "4", "n2", utilization=True)).rc == 0
-
-
-def waiting_for_n3(old="", value="2"):
-    world = Mixed(old)
+def waiting_for_n3(value="2"):
+    world = WithDeafNode()
     world.ask("n1", update("a", "x", "1"))
     world.deaf = "n3"
     assert world.ask("n1", update("b", "x", value)).rc == 0
@@ -93,11 +76,10 @@ def waiting_for_n3(old="", value="2"):
     return world
 
 
-@pytest.mark.parametrize("old", ["", "n3"])
 @pytest.mark.parametrize("value", ["2", None])
-@pytest.mark.parametrize("end", [Mixed.catch_up, lambda world: world.stop("n3")])
-def test_a_wait_lasts_until_the_last_member_has_the_change_or_has_left(old, value, end):
-    world = waiting_for_n3(old, value)
+@pytest.mark.parametrize("end", [WithDeafNode.catch_up, lambda world: world.stop("n3")])
+def test_a_wait_lasts_until_the_last_member_has_the_change_or_has_left(value, end):
+    world = waiting_for_n3(value)
     end(world)
     world.run(2000)
     assert world.nodes["n1"].answers[-1] == Updated(request_id="w")

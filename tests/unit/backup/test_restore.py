@@ -53,7 +53,7 @@ def test_a_node_that_was_added_later_is_restored_with_the_node_list(old, new):
         assert state.nodes == nodes and state.promised > stored_state.membership(old.roots["n2"]).promised
 
 
-def test_the_requests_have_the_names_of_release_0_3_0(old):
+def test_the_requests_keep_the_names_that_the_last_release_sends(old):
     backup = saving.collect(old.shell)
     part = requests.NodeBackup("id", "n1", backup.cluster, backup.copies["n1"])
     assert set(msgspec.to_builtins(requests.Inspect(True, part))) == {"type", "parcel", "seeks_original"}

@@ -4,7 +4,6 @@
 from collections import Counter
 
 import pytest
-from msgspec.structs import replace
 
 from ha.cib.msg import Collect, Fetch, Forward, Have, Propose, Subscribe, Whole
 from ha.lib.machine import Local
@@ -12,10 +11,10 @@ from tests.unit.cib.world import Node, World
 
 
 class SlowWorld(World):
-    """Links in `stalled` keep their messages queued. The nodes in `released` act like release 0.1.0 on the wire."""
+    """Links in `stalled` keep their messages queued."""
 
-    def __init__(self, released=()):
-        self.stalled, self.released, self.delivered = set(), released, Counter()
+    def __init__(self):
+        self.stalled, self.delivered = set(), Counter()
         super().__init__("n1", "n2", "n3", make=Node)
         self.settle()
 
@@ -24,11 +23,7 @@ class SlowWorld(World):
 
     def happen(self, choice):
         if choice[1]:
-            queue = self.links[choice]
-            self.delivered[*choice, type(queue[0])] += 1
-            if set(choice) & set(self.released) and isinstance(queue[0], Collect | Have):
-                is_released_have = isinstance(queue[0], Have) and choice[0] in self.released
-                queue[0] = replace(queue[0], serial=None if is_released_have else 0)
+            self.delivered[*choice, type(self.links[choice][0])] += 1
         super().happen(choice)
 
     def form(self, *names):
@@ -61,9 +56,8 @@ def test_a_slow_member_gets_each_entry_once_and_never_the_whole_cib():
     assert all(world.nodes["n1"].written(request).outcome == "committed" for request in requests)
 
 
-@pytest.mark.parametrize("released", [(), ("n3",)])
-def test_late_answers_to_repeated_collects_cause_one_whole_cib(released):
-    world = SlowWorld(released)
+def test_late_answers_to_repeated_collects_cause_one_whole_cib():
+    world = SlowWorld()
     world.form("n1", "n2")
     world.stalled = {("n1", "n3")}
     world.view("n1", "n2", "n3")
@@ -75,10 +69,9 @@ def test_late_answers_to_repeated_collects_cause_one_whole_cib(released):
     assert world.delivered["n1", "n3", Whole] == 1
 
 
-@pytest.mark.parametrize("released", [(), ("n2", "n3")])
 @pytest.mark.parametrize("is_lost", [False, True])
-def test_a_fetch_is_repeated_only_if_its_answer_is_lost(is_lost, released):
-    world = SlowWorld(released)
+def test_a_fetch_is_repeated_only_if_its_answer_is_lost(is_lost):
+    world = SlowWorld()
     world.form("n2", "n3")
     world.view("n1", "n2", "n3")
     while not (links := [link for link in world.links if Whole in world.queued(link)]):
@@ -91,13 +84,12 @@ def test_a_fetch_is_repeated_only_if_its_answer_is_lost(is_lost, released):
     assert world.delivered["n1", links[0][0], Fetch] == 1 + is_lost
 
 
-@pytest.mark.parametrize("released", [(), ("n3",)])
-def test_a_lost_entry_is_resent(released):
-    world = SlowWorld(released)
+def test_a_lost_entry_is_resent():
+    world = SlowWorld()
     world.form("n1", "n2", "n3")
     request = world.option("n1", "a", "1")
     world.links["n1", "n3"].clear()
-    world.settle(2 if released else 1)
+    world.settle(1)
     assert world.nodes["n1"].written(request).outcome == "committed"
     assert not world.delivered["n1", "n3", Whole]
 

@@ -268,13 +268,12 @@ def reporting(tickets):
     return Altered
 
 
-@pytest.mark.parametrize(("report", "left"), [(None, GRANTED), (TicketReport("<tickets", are_held=True), None)])
-def test_an_older_release_counts_as_holding_the_tickets_and_an_invalid_report_does_not(report, left):
-    world = site(reporting(report))
+def test_an_invalid_report_does_not_count_as_holding_the_tickets():
+    world = site(reporting(TicketReport("<tickets", are_held=True)))
     boot(world, "a")
     world.view(*NODES)
     world.settle()
-    assert tickets_on(world, "a").get("T") == left
+    assert "T" not in tickets_on(world, "a")
 
 
 @pytest.mark.parametrize(("are_held", "left"), [(True, {"T": GRANTED}), (False, {})])

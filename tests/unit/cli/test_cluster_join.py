@@ -17,7 +17,7 @@ from msgspec.structs import replace
 
 from ha.admin import command_names
 from ha.admin.services import Services
-from ha.admin.setup.invitation import PREFIX, Extras, invitation_with, invite, read_invitation
+from ha.admin.setup.invitation import Extras, invitation_with, invite, read_invitation
 from ha.admin.setup.placing import Entry
 from ha.client.check.examination import examine
 from ha.client.exit_codes import Exit
@@ -59,7 +59,7 @@ def join(text, root, *more, fingerprint=None, code=0):
     return done
 
 
-def as_release_0_3_0_reads(text):
+def as_the_last_release_reads(text):
     """Return the JSON and the fingerprint, within that release's limits."""
     assert len(text) <= 512 * 1024 and text.startswith("ha-cluster-1.")
     data = zlib.decompress(base64.urlsafe_b64decode(text.strip().removeprefix("ha-cluster-1."))[:-8])
@@ -155,7 +155,7 @@ def test_a_refused_node_gets_no_file(roots):
     assert tree(b) == before
 
 
-def test_files_that_do_not_fit_are_named_and_release_0_3_0_reads_the_rest(roots):
+def test_files_that_do_not_fit_are_named_and_the_last_release_reads_the_rest(roots):
     a, b = roots
     init(a)
     for name, size in (("huge", 2_000_000), ("large", 250_000), ("medium", 200_000), ("huge.old", 2_000_000)):
@@ -168,7 +168,7 @@ def test_files_that_do_not_fit_are_named_and_release_0_3_0_reads_the_rest(roots)
         "warning: left out /etc/ha.d/check.d/large: it does not fit into an invitation",
     ]
     assert [path.name for path in b.path("/etc/ha.d/check.d").iterdir()] == ["medium"]
-    content, fingerprint = as_release_0_3_0_reads(text)
+    content, fingerprint = as_the_last_release_reads(text)
     assert content["ha_cf"] == a.ha_cf.read_text() and fingerprint == read_invitation(text).fingerprint.replace("-", "")
 
 
@@ -189,14 +189,6 @@ def test_the_fingerprint_of_init_verifies_no_later_file(roots):
     done = join(invitation_of(a), b, fingerprint=fingerprint)
     assert f"left out {CHECK}: the given fingerprint" in done.stderr
     assert b.ha_cf.exists() and is_switched(b) and not b.path(CHECK).exists()
-
-
-def test_an_invitation_of_an_earlier_release_is_read_with_a_warning(roots):
-    a, b = roots
-    init(a)
-    data = json.dumps({"cluster": "web", "ha_cf": a.ha_cf.read_text(), "authkeys": a.authkeys.read_text()}).encode()
-    text = PREFIX + base64.urlsafe_b64encode(zlib.compress(data, 9) + hashlib.sha256(data).digest()[:8]).decode()
-    assert "a release before 0.4.0" in join(text, b).stderr and b.authkeys.read_text() == a.authkeys.read_text()
 
 
 @pytest.mark.parametrize("path", ["/etc/motd", "/etc/ha.d/../motd", "/etc/ha.d/nodeinfo", "/etc/ha.d/ha.cf/below"])

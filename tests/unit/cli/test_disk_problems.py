@@ -6,7 +6,7 @@ from __future__ import annotations
 import pytest
 
 from ha.ccm.msg import Member, View, ViewId
-from ha.client.status.disks import disk_problems, faults_of, warning_before_stop
+from ha.client.status.disks import disk_problems, warning_before_stop
 from ha.ipc.disks import DiskFault
 
 STATE = [DiskFault(f"/var/lib/heartbeat/{each}", "Read-only", each) for each in ("ccm", "stonithd")]
@@ -25,11 +25,6 @@ def test_one_disk_is_one_problem_and_the_log_costs_no_copy():
         ("error", "n2 cannot write /var/log/heartbeat/ha-log: No space"),
     ]
     assert warning_before_stop("n1", {"n2": LOG}, view_of(3)) == ""
-
-
-def test_an_earlier_release_is_named_by_the_error_of_its_cib():
-    (problem,) = disk_problems(faults_of("n1", (), {}, {"n2": "No space"}), None)
-    assert problem.text == "n2 cannot write /var/lib/heartbeat: No space"
 
 
 @pytest.mark.parametrize(

@@ -204,12 +204,6 @@ def test_nothing_is_known_against_an_arbiter_that_no_node_reports():
     assert arbiter(seeing("n1", device=VOTES), seeing("n2")).refusal(["n2"]) == "n2 runs without the quorum device"
 
 
-def test_a_member_of_the_last_release_is_not_checked_but_its_links_are():
-    found = on_all(member("n3", peers=(line("n1", DEAD),)))
-    assert [each.id for each in found.problems] == ["link-down:eth1"]
-    assert found.unchecked == ("the votes and the checks on n3 cannot be checked before the upgrade to release 0.4.0",)
-
-
 # Nodes that have never joined
 
 

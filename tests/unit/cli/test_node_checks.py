@@ -140,12 +140,6 @@ def test_only_a_node_that_has_just_joined_may_lack_a_record():
         assert findings[0].text.startswith("there is no recent configuration check of n2;")
 
 
-@pytest.mark.parametrize("earlier", [member("n2", "0.3.0", 0), MemberReport("n2", gap="earlier release")])
-def test_an_earlier_release_is_not_checked(earlier):
-    (item,) = found(earlier, n2=None)
-    assert item.code == "node-check-needs-upgrade" and "of n2 is not available before the upgrade" in item.text
-
-
 def test_an_offline_node_and_a_cluster_of_one_are_exempt():
     assert found(cluster=view(down=["n2"]), n2=record(NO_AGENT)) == []
     assert found(cluster=view(nodes=["n1"]), n1=record(ENABLED)) == []

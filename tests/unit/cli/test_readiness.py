@@ -33,11 +33,10 @@ def test_a_healthy_cluster_is_ready():
         lambda: status(cluster(resources=STOPPED_A), dc={"idle": False}),
         lambda: status(fencing=None),
         lambda: status(None, SILENT),
-        lambda: status(None, MemberReport("n3", gap="earlier release")),
         lambda: status(node=None, reports={}),
         lambda: status(is_cib_partial=True),
     ],
-    ids=["drill", "busy", "no stonithd", "silent member", "earlier release", "file", "ACLs"],
+    ids=["drill", "busy", "no stonithd", "silent member", "file", "ACLs"],
 )
 def test_readiness_is_unknown_while_a_part_was_not_checked(judged):
     assert judged().readiness == "unknown"

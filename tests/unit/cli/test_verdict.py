@@ -48,10 +48,10 @@ def cluster(*, resources=A, history=None, fenced="n1 n2 n3", constraints="", **p
     return etree.tostring(root)
 
 
-def member(node, **report):
+def member(node, release="0.5.0", **report):
     report.setdefault("recurring", (MONITOR,) if node == "n2" else ())
-    state = State(request_id="", node=node, fsm="S_NOT_DC", dc="n1", report=NodeReport(release="0.3.0", **report))
-    return MemberReport(node, state, release="0.3.0")
+    state = State(request_id="", node=node, fsm="S_NOT_DC", dc="n1", report=NodeReport(release=release, **report))
+    return MemberReport(node, state, release=release)
 
 
 def status(text=None, *members, dc=None, **observed):
@@ -78,7 +78,7 @@ def order(first, then):
 def test_a_healthy_cluster_is_well():
     found = status()
     assert (found.verdict, found.problems, found.unchecked, found.planned) == ("well", (), (), 0)
-    assert [node.release for node in found.nodes] == ["0.3.0"] * 3
+    assert [node.release for node in found.nodes] == ["0.5.0"] * 3
 
 
 # The scheduler
@@ -189,7 +189,6 @@ def test_a_resource_without_a_monitor_is_not_checked():
         (member("n3", silent=("lrmd",)), "error", "the worker lrmd on n3 is not answering"),
         (MemberReport("n3", gap="crmd down"), "error", "the worker crmd on n3 is down"),
         (MemberReport("n3", gap="crmd silent"), "warning", "there is no answer from n3"),
-        (MemberReport("n2", gap="earlier release", release="0.2.0"), "unchecked", "the workers and monitors on n2"),
         (member("n3", workers=(worker("attrd", "STOPPED", on_demand=True),)), "well", ""),
         (member("n3", workers=(worker("pengine", "STOPPED"),)), "well", ""),
     ],
@@ -252,11 +251,10 @@ def shown(found):
 
 
 def test_the_text_has_one_release_in_its_first_line_and_different_ones_in_a_column():
-    assert "DC n1, release 0.3.0 NODE STATE RESOURCES n1" in shown(status())
+    assert "DC n1, release 0.5.0 NODE STATE RESOURCES n1" in shown(status())
     assert shown(status()).endswith("All is well.")
-    mixed = shown(status(None, MemberReport("n2", gap="earlier release", release="0.2.0")))
-    assert "DC n1 NODE STATE RESOURCES RELEASE n1 online 1 0.3.0 n2 online 1 0.2.0" in mixed
-    assert "All is well" not in mixed and "Not checked: - the workers and monitors on n2" in mixed
+    mixed = shown(status(None, member("n2", release="0.6.0")))
+    assert "DC n1 NODE STATE RESOURCES RELEASE n1 online 1 0.5.0 n2 online 1 0.6.0" in mixed
 
 
 def test_the_text_has_the_age_and_the_timeout_of_a_slow_action():

@@ -300,9 +300,3 @@ def test_a_failed_stop_of_a_connection_is_not_excused_by_maintenance():
     dc.dc.remote_nodes.on_maintenance({"r1": True})
     dc.report("n3", dc.result("r1", "stop", 1, CONNECTION))
     assert failures(dc, "n3") == [("r1", "stop")]
-
-
-def test_a_release_without_remote_nodes_still_gets_the_actions_for_its_own_resources():
-    dc = LoneDc(options=FENCING)
-    dc.dc.joins.joiners["n2"].knows_remote_nodes = False
-    assert dc.request("stop", "web", "n2") == ""

@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """A member's share of a resource drill, and which members may be asked."""
 
-import pytest
-
 from ha.client.drill import asking
 from ha.client.source.member_reports import MemberReport
 from ha.crm import msg
@@ -26,13 +24,12 @@ def test_a_report_is_kept_until_it_is_fetched():
     assert (follow(node), follow(node)) == ((b"facts", False), (b"", True))
 
 
-@pytest.mark.parametrize(("own", "unfit"), [("0.4.0", {"b", "c", "d"}), ("0.3.0", {"a", "b", "c", "d"})])
-def test_no_crmd_of_an_earlier_release_gets_or_forwards_the_request(short_path, monkeypatch, own, unfit):
+def test_a_node_without_a_crmd_gets_no_request(short_path, monkeypatch):
     root = Root(str(short_path))
     reports = [
-        MemberReport(root.node_name(), release=own), MemberReport("a", release="0.10.0"),
-        MemberReport("b", release="0.3.0"), MemberReport("c", gap="earlier release"),
-        MemberReport("d", gap="crmd down"),
-    ]  # fmt: skip
+        MemberReport(root.node_name(), release="0.6.0"),
+        MemberReport("a", release="0.5.0"),
+        MemberReport("b", gap="crmd down"),
+    ]
     monkeypatch.setattr(asking, "member_reports", lambda *_: {each.node: each for each in reports})
-    assert asking.unfit_nodes(root, "abcd").keys() == unfit
+    assert asking.unfit_nodes(root, "ab").keys() == {"b"}

@@ -53,7 +53,6 @@ def test_a_restarted_crmd_reports_nothing_that_its_join_will_carry():
 
 CLEARED = {
     "stopped since": ([FAILED_START, STOP], [past(FAILED_START), STOP]),
-    "on an earlier release": ([FAILED_START, STOP], [FAILED_START, STOP]),
     "starting again": ([FAILED_START, STOP, pending(START)], [past(FAILED_START), START]),
     "still the last operation": ([FAILED_START], [FAILED_START]),
     "the history was deleted": ([], [past(FAILED_START), STOP]),
@@ -83,7 +82,7 @@ def test_a_join_counts_a_failure_that_no_dc_has_recorded(before, failure, others
     assert history.replace_history("n2", [failure, *others], []) == [failure]
 
 
-def test_the_dc_ignores_a_failure_that_an_earlier_release_reports_again():
+def test_the_dc_ignores_a_failure_that_is_reported_again():
     history, status = recorded(FAILED_START, STOP)
     assert not history.record_result("n2", FAILED_START)
     assert not status.is_active("n2", "vm")

@@ -50,11 +50,11 @@ CONNECTED = History(results=[result("", CONNECTION)], running=[])
 class Follower:
     """The crmd of n1, which follows another node."""
 
-    def __init__(self, *, knows=True, linked=True):
+    def __init__(self, *, linked=True):
         self.machine, self.now, self.sends, self.instance = crmd(), 10, [], 0
         if linked:
             self.give(Connected(CONNECTD))
-        self.follow("n2", knows=knows)
+        self.follow("n2")
 
     def give(self, event):
         self.sends += [each for each in self.machine.step(event, self.now) if isinstance(each, Send)]
@@ -71,12 +71,12 @@ class Follower:
     def reported(self):
         return [each.result for each in self.take(msg.Report)]
 
-    def follow(self, dc, *, knows):
+    def follow(self, dc):
         self.instance += 1
         self.dc, self.view = Remote(dc, "crmd"), ViewId(instance=self.instance, coordinator="c")
         view(self.machine, "n1", dc, instance=self.instance)
         self.sends.clear()
-        offer = msg.JoinOffer(view=self.view, term=9, incarnation=dc, established=True, knows_remote_nodes=knows)
+        offer = msg.JoinOffer(view=self.view, term=9, incarnation=dc, established=True, knows_remote_nodes=True)
         self.receive(self.dc, offer)
 
     def ask_history(self):
@@ -143,7 +143,7 @@ def test_a_snapshot_is_reported_if_its_join_is_overtaken():
     node.ask_history()
     node.receive(LRMD, CONNECTED)
     node.receive(CONNECTD, histories(result()))
-    node.follow("n3", knows=True)
+    node.follow("n3")
     node.ask_history()
     assert node.reported() == [BEGUN, result()]
 
@@ -179,24 +179,11 @@ def test_what_a_join_without_connectd_lacks_is_reported_later():
     assert node.reported() == [BEGUN, result()]
 
 
-def test_a_dc_of_the_first_release_gets_nothing_about_remote_nodes():
-    node = Follower(knows=False)
-    node.receive(CONNECTD, BEGUN, result())
-    node.receive(LRMD, result(""))
-    assert [(each.serial, each.result) for each in node.take(msg.Report)] == [(1, result(""))]
-    node.ask_history()
-    node.receive(LRMD, CONNECTED)
-    assert [each.remotes for each in node.take(msg.JoinConfirm)] == [[]]
-    node.follow("n3", knows=True)
-    assert node.take(msg.JoinRequest)[0].taken > 1, "the next DC must ask for the whole history"
-
-
-@pytest.mark.parametrize("knows", [True, False])
-def test_queued_reports_make_only_an_old_dc_ask_for_the_history(knows):
+def test_queued_reports_go_to_the_next_dc():
     node = Follower()
     node.receive(CONNECTD, BEGUN)
-    node.follow("n3", knows=knows)
-    assert (node.take(msg.JoinRequest)[0].taken, node.reported()) == ((0, [BEGUN]) if knows else (2, []))
+    node.follow("n3")
+    assert (node.take(msg.JoinRequest)[0].taken, node.reported()) == (0, [BEGUN])
 
 
 def test_an_alert_names_the_remote_node():

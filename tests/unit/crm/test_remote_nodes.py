@@ -40,10 +40,10 @@ WEB_ON_R1 = '<rsc_location id="home" rsc="{}" node="r1" score="100"/>'
 class Cluster:
     """The DC n1 with its CIB loaded. n2 and n3 have joined, and n2 is connected to r1."""
 
-    def __init__(self, *, fencing=True, old=(), **meta):
+    def __init__(self, *, fencing=True, **meta):
         self.machine, self.effects = crmd("ccm", "cib", "stonithd", "attrd", "tengine"), []
         self.options = {"stonith-enabled": str(fencing).lower()}
-        self.old, self.numbers, self.serials = old, itertools.count(1), {}
+        self.numbers, self.serials = itertools.count(1), {}
         view(self.machine, *NODES)
         for node in NODES[1:]:
             self.give(Remote(node, "crmd"), msg.LeaderIs(view=VIEW, term=0, dc="", established=False))
@@ -68,11 +68,7 @@ class Cluster:
 
     def request_join(self, node, incarnation):
         request = msg.JoinRequest(
-            view=VIEW,
-            term=1,
-            incarnation=incarnation,
-            feature_set=PROTOCOL_VERSION,
-            knows_remote_nodes=node not in self.old,
+            view=VIEW, term=1, incarnation=incarnation, feature_set=PROTOCOL_VERSION, knows_remote_nodes=True
         )
         self.give(Remote(node, "crmd"), request)
 
@@ -423,14 +419,6 @@ def test_a_connection_without_a_monitor_ends_when_it_drops_in_maintenance(is_in_
     cluster.report("n2", SessionBegun(node="r1", session=session, is_dropped=True))
     assert bool(cluster.dc.status.copy.find("n2", "r1").operations) != has_ended
     assert cluster.r1.session == "s1"
-
-
-def test_a_member_of_the_first_release_gets_no_action_for_a_remote_node():
-    cluster = Cluster(old=["n3"])
-    for arguments in (("start", WEB, "r1", "n3"), ("monitor", R1, "n3", "")):
-        assert cluster.request(*arguments)[1] == "n3 runs a release that cannot connect to remote nodes; upgrade it"
-    assert cluster.dc.status.copy.find("n3", "r1").operations["r1_last_0"]["rc-code"] == "5"
-    assert not cluster.dc.actions.by_key
 
 
 def test_an_action_is_refused_unless_its_router_has_the_connection():

@@ -4,12 +4,12 @@
 from ha.crm.core.member.context import Context, Settings
 from ha.crm.core.member.window import WINDOW, Window
 from ha.crm.msg import MAX_BATCH, Batch, OrderSeen, Ping, Pong
-from ha.lib.machine import Arm, Send
+from ha.lib.machine import Send
 
 
-def context_with_peer(*, reads_batches=True):
+def context_with_peer():
     context = Context(Settings(node="n1", nodes=("n1", "n2"), deadtime_ms=1_000, initdead_ms=1_000))
-    context.batches.set_reader("n2", reads_batches)
+    context.batches.set_reader("n2", True)
     return context
 
 
@@ -75,17 +75,6 @@ def test_a_peer_that_makes_progress_gets_no_ping():
     assert messages(context) == []
 
 
-def test_a_peer_of_the_first_release_gets_the_items_again_after_a_doubling_wait():
-    context = context_with_peer(reads_batches=False)
-    window, effects = window_of(context, 1), []
-    for _ in range(5):
-        assert window.take_sendable() == [0]
-        window.on_timer("n2")
-        effects += context.take()
-    assert [each.deadline for each in effects if isinstance(each, Arm)] == [500, 1_000, 2_000, 4_000, 4_000]
-    assert not any(isinstance(each, Send) for each in effects)
-
-
 def test_no_message_overtakes_a_held_batch():
     context = context_with_peer()
     held = [OrderSeen(transition_key="1"), OrderSeen(transition_key="2")]
@@ -102,12 +91,3 @@ def test_a_full_batch_does_not_wait():
     for number in range(MAX_BATCH + 1):
         context.send_in_batch("n2", OrderSeen(transition_key=str(number)))
     assert [len(batch.messages) for batch in messages(context)] == [MAX_BATCH]
-
-
-def test_held_messages_go_singly_to_a_peer_that_no_longer_reads_batches():
-    context = context_with_peer()
-    held = [OrderSeen(transition_key="1"), OrderSeen(transition_key="2")]
-    for message in held:
-        context.send_in_batch("n2", message)
-    context.batches.set_reader("n2", False)
-    assert messages(context) == held

@@ -115,14 +115,6 @@ def test_a_finding_about_the_nodes_lasts_until_its_repair_and_needs_no_resource(
     assert dc.findings() == []
 
 
-def test_a_node_of_release_0_4_is_not_compared_until_its_upgrade(dc):
-    dc.nodes["n2"] = None
-    dc.refresh()
-    assert dc.findings() == ["drill-needs-upgrade:n2"]
-    dc.nodes.clear()
-    assert (dc.refresh(60), dc.findings()) == ([], [])
-
-
 def test_a_finding_is_drilled_every_minute_until_it_is_repaired(dc):
     dc.facts["app", "n2"] = MASKED
     dc.refresh()
@@ -181,23 +173,12 @@ def test_a_finding_returns_with_its_node(dc):
     assert (dc.configure(TWO + OFF).refresh(60), dc.findings()) == (["app"], [WARNING, "drill-off"])
 
 
-def test_a_node_of_an_earlier_release_is_not_asked_and_not_checked(dc):
-    dc.unfit["n2"] = Gap("any words", code=drills.NEEDS_UPGRADE)
-    assert (dc.refresh(), dc.findings()) == ([], ["drill-needs-upgrade:n2"])
-    dc.unfit.clear()
-    assert (dc.refresh(60), dc.configure(TWO + HOURLY).refresh(), dc.findings()) == ([], ["p0", "app"], [])
-
-
-@pytest.mark.parametrize(("codes", "code"), [(("drill-out-of-time",), "drill-out-of-time"), ((), "drill-incomplete")])
-def test_what_a_job_has_left_out_is_stored_so_that_release_0_4_can_read_and_write_it(dc, codes, code):
-    dc.facts["app", "n2"] = Facts(unchecked=("late",), unchecked_codes=codes)
+def test_what_a_job_has_left_out_is_stored(dc):
+    dc.facts["app", "n2"] = Facts(unchecked=("late",), unchecked_codes=("drill-out-of-time",))
     dc.refresh()
-    assert dc.findings() == [f"{code}:app,n2"]
+    assert dc.findings() == ["drill-out-of-time:app,n2"]
     record = shared_records.decode(dc.stored, dict)
     assert dc.texts() == [record["findings"][0]["finding"]] == ["the drill of app on n2: late"]
-    del record["findings"][0]["unchecked"]
-    dc.stored = shared_records.encode(record | {"gaps": {"n1": "it runs an earlier release", "n2": "crmd down"}})
-    assert dc.findings() == ["drill-incomplete:app,n2", "drill-needs-upgrade:n1", "drill-unanswered:n2"]
 
 
 def test_an_interrupted_drill_records_nothing(dc):

@@ -7,8 +7,6 @@ import pytest
 
 from ha.cib.language.checks import Check, for_operation, of_operation
 from ha.client.check.examination import cib_findings
-from ha.client.check.resource_checks import ResourceChecks
-from ha.client.source.member_reports import MemberReport
 from ha.config.form.fields import Usage
 from ha.config.form.json_schema import json_schema
 from ha.config.form.resources import export_resources
@@ -153,15 +151,6 @@ def test_a_remote_or_guest_node_is_named_unless_the_resource_is_banned(reported,
     assert reported(text + ban("far")) == []
 
 
-def test_a_node_of_an_earlier_release_is_named():
-    reports = {"n1": MemberReport("n1", release="0.3.0"), "n2": MemberReport("n2", gap="earlier release")}
-    (finding,) = ResourceChecks(view_of(on_one_node(shop(TCP)), 0)).release_warnings(reports)
-    assert finding.what.startswith("n2 has an earlier release") and finding.what.endswith("shop")
-
-
-def test_a_node_that_knows_no_host_and_status_is_named_and_not_sent_such_a_check():
-    reports = {"n1": MemberReport("n1", release="0.4.0"), "n2": MemberReport("n2", release="0.3.0")}
-    (finding,) = ResourceChecks(view_of(on_one_node(shop(http("status: 401"))), 0)).release_warnings(reports)
-    assert finding.what.startswith("n2 has release 0.3.0, so the check of shop does not run there")
+def test_a_check_with_a_host_and_statuses_reaches_its_operation():
     meta = for_operation({"check-http": "http://a/", "check-host": "b", "check-status": "401, 200"})
     assert "ha_check" not in meta and of_operation(meta) == Check("http", "http://a/", host="b", statuses=(200, 401))

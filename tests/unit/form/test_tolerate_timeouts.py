@@ -5,8 +5,6 @@ import json
 
 import pytest
 
-from ha.client.check.cib import intolerant_members
-from ha.client.source.member_reports import MemberReport
 from ha.config.convert.extensions import remark_on_meta_attributes
 from ha.config.convert.model import Remarks
 from ha.config.form.fields import Usage
@@ -61,11 +59,6 @@ def test_validation_names_a_value_without_effect(text, words):
     tree = Tree(applied(text)[0])
     (finding,) = (*operation_findings(tree), *value_findings(tree))
     assert words in finding.text
-
-
-def test_a_node_of_an_earlier_release_is_named():
-    reports = {"n1": MemberReport("n1", release="0.4.0"), "n2": MemberReport("n2", release="0.3.0")}
-    assert [each.id for each in intolerant_members(reports)] == ["no-effect:n2,tolerate-timeouts"]
 
 
 @pytest.mark.parametrize(("count", "named"), [(2, 1), (0, 0)])

@@ -10,12 +10,10 @@ import msgspec
 import pytest
 
 from ha.heartbeat.core import pacing
-from ha.heartbeat.core.association import Association
 from ha.heartbeat.core.incoming import Incoming, Violation
 from ha.heartbeat.core.outgoing import MAX_UNANSWERED, Outgoing
 from ha.heartbeat.model import batch
-from ha.heartbeat.model.stream import LAZY_ACK_MS, Chunk, Frame, Hello, from_fields, to_fields
-from ha.heartbeat.model.wire import Fields
+from ha.heartbeat.model.stream import LAZY_ACK_MS, Chunk, Frame
 from ha.heartbeat.msg import Backlog
 from tests.unit.heartbeat.wire_world import Weather, World
 
@@ -159,18 +157,6 @@ def test_any_mix_of_messages_arrives_once_and_in_order(seed, fragment_bytes):
         assert [(to, each.body) for to, each in world.hosts["b"].delivered if each.from_module == module] == messages
     assert world.hosts["a"].core.peers.nodes["b"].association.outgoing.queued_bytes == 0
     assert world.hosts["b"].core.peers.nodes["a"].association.incoming.waiting_bytes == 0
-
-
-def test_a_peer_of_release_0_1_0_gets_every_message_at_once_and_no_batch():
-    association = Association(1, 1200, 250)
-    association.begin(0, [])
-    hello = from_fields(Fields(item for item in to_fields(Hello(7, 1, batches=True)) if item[0] != "batches"))
-    association.receive(hello, 0, [])
-    packets = []
-    for body in [*[bytes(10)] * 20, bytes(5 * 1200)]:
-        association.submit(Frame("message", "cib", "cib", body))
-        packets += [outbound.packet for outbound in association.due(0)]
-    assert [packet.kind for packet in packets if isinstance(packet, Chunk)] == ["message"] * 25
 
 
 def plain(*parts):

@@ -7,13 +7,11 @@ import pytest
 
 from ha.heartbeat.core import modules as modules_limits
 from ha.heartbeat.core.incoming import MAX_FRAME_BYTES
-from ha.heartbeat.core.own_node import OwnNode
 from ha.heartbeat.core.transmitter import Transmitter
-from ha.heartbeat.model.wire import Value, unpack
 from ha.heartbeat.msg import ModuleStatus, Transmit
 from ha.ipc import limits
 from ha.lib.machine import Local, Note, Received, Send, Wire
-from tests.unit.heartbeat.wire_world import KEYS, Weather, World
+from tests.unit.heartbeat.wire_world import Weather, World
 
 MIB = 1024 * 1024
 
@@ -54,41 +52,6 @@ def test_a_message_to_oneself_comes_back_at_once() -> None:
     world = settled("ab")
     world.transmit("a", "a", b"note to self")
     assert world.hosts["a"].bodies("cib", "a") == [b"note to self"]
-
-
-def test_a_peer_with_the_previous_protocol_gets_no_packed_packets(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The peer cannot read packed packets. It gets them once it has restarted with the current protocol."""
-    old, now_said = {"b"}, OwnNode._status_items
-
-    def said(own_node: OwnNode, state: str) -> list[tuple[str, Value]]:
-        protocol = "1" if own_node.context.node in old else "2"
-        return [(name, protocol if name == "ha" else value) for name, value in now_said(own_node, state)]
-
-    monkeypatch.setattr(OwnNode, "_status_items", said)
-    world = settled()
-
-    def packed() -> dict[str, bool]:
-        """Return, for each peer, whether node a sends it packed packets."""
-        sends = [
-            effect
-            for to in "bc"
-            for effect in world.say("a", "cib", Transmit(to_node=to, to_module="cib", body=b"hello"))
-        ]
-        packets = [unpack(send.message.data, KEYS) for send in sends if isinstance(send, Send)]  # type: ignore[attr-defined]
-        return {packet.text("dest"): "p" in packet for packet in packets}
-
-    assert packed() == {"b": False, "c": True}
-    assert not world.hosts["a"].core.context.transmitter.is_compact  # type: ignore[attr-defined]
-    world.run(50)
-    assert world.hosts["b"].bodies("cib", "a") == [b"hello"]
-    old.clear()
-    world.kill("b")
-    world.start("b")
-    world.run(500)
-    assert packed() == {"b": True, "c": True}
-    assert world.hosts["a"].core.context.transmitter.is_compact  # type: ignore[attr-defined]
-    world.run(50)
-    assert world.hosts["b"].bodies("cib", "a") == [b"hello"]
 
 
 def test_order_holds_between_messages_to_one_and_to_all() -> None:

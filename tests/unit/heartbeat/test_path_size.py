@@ -10,8 +10,7 @@ from msgspec.structs import replace
 
 from ha.heartbeat.core.association import Association, Resized, Violation
 from ha.heartbeat.core.incoming import Incoming
-from ha.heartbeat.core.path_size import RETRY_MS
-from ha.heartbeat.model.stream import Chunk, Frame, Hello, StreamPacket, from_fields, to_fields
+from ha.heartbeat.model.stream import Chunk, Frame, StreamPacket, from_fields, to_fields
 from ha.heartbeat.model.wire import Fields, WireError
 
 FULL_BYTES = 1_200
@@ -21,10 +20,10 @@ SLICE = Chunk(1, 1, 1, 1, 0, "message", "cib", "cib", 0, False, b"x", slice_coun
 class Path:
     """Two ends, and a path from the first to the second that drops chunks with more than `limit` bytes of data."""
 
-    def __init__(self, *, is_peer_earlier: bool = False, loss: float = 0.0) -> None:
+    def __init__(self, *, loss: float = 0.0) -> None:
         self.sender, self.receiver = Association(1 << 24, FULL_BYTES, 250), Association(2 << 24, FULL_BYTES, 250)
         self.now, self.limit = 1_000, 2 * FULL_BYTES
-        self.is_peer_earlier, self.loss, self.chance = is_peer_earlier, loss, Random(1)
+        self.loss, self.chance = loss, Random(1)
         self.messages: list[bytes] = []
         self.sizes: list[int] = []
         self.dropped: list[StreamPacket] = []
@@ -49,13 +48,11 @@ class Path:
                 self._answer(each.packet)
 
     def deliver(self, packet: StreamPacket) -> None:
-        packet = from_fields(Fields(to_fields(packet, packed=not self.is_peer_earlier)))
+        packet = from_fields(Fields(to_fields(packet, packed=True)))
         arrivals = self.receiver.receive(packet, self.now, ["cib"])
         self.messages += [each.body for each in arrivals if isinstance(each, Frame) and each.kind == "message"]
 
     def _answer(self, packet: StreamPacket) -> None:
-        if isinstance(packet, Hello) and self.is_peer_earlier:
-            packet = replace(packet, slices=False, batches=False)
         for arrival in self.sender.receive(packet, self.now, ["cib"]):
             if isinstance(arrival, Resized):
                 self.sizes.append(arrival.size_bytes)
@@ -80,20 +77,6 @@ def test_messages_in_flight_arrive_once_and_in_order_also_with_late_long_copies(
     assert (path.sizes, path.sender.breaks) == (sizes, 0)
     assert path.messages == sent
     assert (path.receiver.incoming.waiting_bytes, path.receiver.incoming.slices) == (0, {})
-
-
-def test_a_peer_of_an_earlier_release_gets_a_new_session_with_short_packets_and_later_long_ones() -> None:
-    path = Path(is_peer_earlier=True)
-    path.limit = 300
-    path.send(5_000)
-    path.run(1_000)
-    retried = path.send(5_000)
-    path.run(2 * RETRY_MS)
-    assert (path.messages, path.sizes, path.sender.breaks) == (retried, [192], 1)
-    path.limit = 2 * FULL_BYTES
-    path.run(RETRY_MS + 1_000)
-    assert (path.messages, path.sizes, path.sender.breaks) == (retried, [192, FULL_BYTES], 1)
-    assert path.sender.deadline() is None
 
 
 def test_acknowledgements_of_other_traffic_do_not_count_as_answers_to_a_long_probe() -> None:

@@ -70,12 +70,6 @@ def test_fields_of_a_later_release_are_skipped(form):
     assert parse(form(record("", later)).encode()).event == NodeFenced("n2")
 
 
-def test_a_worker_of_release_0_1_0_is_understood():
-    fields = msgspec.msgpack.decode(codec.encode(record("old")))
-    fields.pop("event", None)
-    assert codec.decode(msgspec.msgpack.encode(fields)) == record("old")
-
-
 def test_recordings_keep_events_and_those_without_the_field_are_read():
     header = recording.frame(recording.Header("crmd", "n1", {}))
     step = recording.Step(1, Fired("t"), [Note("notice", "fenced", NodeFenced("n2"))])

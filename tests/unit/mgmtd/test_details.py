@@ -73,13 +73,10 @@ def test_the_connection_of_a_guest_has_operations_but_no_settings(home):
     assert "start" in {each.operation for each in found.past_operations}
 
 
-def test_a_remote_node_and_an_earlier_release_give_the_reason_for_what_is_missing(home):
+def test_a_remote_node_gives_the_reason_for_what_is_missing(home):
     remote = node_details(home, "R1")
     assert (remote.name, remote.links, remote.workers) == ("r1", None, None)
     assert "pacemaker-remoted" in remote.unknown[0]
-    earlier = from_report(MemberReport("n2", gap="earlier release", release="0.2.0"))
-    assert (earlier.release, earlier.links, earlier.workers) == ("0.2.0", None, None)
-    assert "releases before 0.3.0" in earlier.unknown[0]
 
 
 def test_only_a_worker_that_should_run_is_down():

@@ -52,7 +52,6 @@ ALONE = answers(["n1"], quorate=False, event="INVALID", witnesses=())
     [
         (answers(), {}, ""),
         (answers(["n1"], witnesses=()), {}, ""),  # one of two nodes, after it has fenced the other
-        (answers(witnesses=(crmd("n3", view=None),)), {}, ""),  # a witness of release 0.1.0
         (ALONE, {"options": IGNORE, "lost": ["n2", "n3"], "quorum": False}, ""),
         (ALONE, {"options": IGNORE | {"stonith-enabled": "true"}, "lost": ["n2"], "quorum": False}, "no quorum"),
         (ALONE, {}, "no quorum"),

@@ -2,9 +2,8 @@
 """What the commands conclude from the probes, and that the test of the port never stops one."""
 
 import pytest
-from msgspec.structs import replace
 
-from ha.admin.nodes import firewalls, node, port_test, probes
+from ha.admin.nodes import firewalls, port_test, probes
 from ha.admin.nodes.port_findings import Fault, Path, described, verdict_of
 from ha.admin.nodes.port_test import PortTest, links_of
 from ha.admin.nodes.requests import Opening, Passage
@@ -102,18 +101,6 @@ def test_a_closed_port_has_one_warning_for_all_its_peers(lab):
     (warning,) = lab.test.warnings()
     assert warning.startswith(f"no packet from n1, n2 reaches UDP port {lab.port} of n3 at 192.0.2.3")
     assert warning.endswith("Run this on n3: ufw allow it")
-
-
-def test_a_node_of_an_earlier_release_gets_no_probe(lab, monkeypatch):
-    survey = node.Node._survey
-    monkeypatch.setattr(
-        lab.world["n2"].servers["nodes"],
-        "_survey",
-        lambda request: replace(survey(lab.world["n2"].servers["nodes"], request), sends_probes=False),
-    )
-    assert lab.test.warnings() == []
-    assert lab.probed == {("1", "3"), ("3", "1")}
-    assert lab.lines[0] == "the port of n2 is not tested, because it has an earlier release"
 
 
 def test_a_test_that_fails_or_is_late_blames_nobody(lab, monkeypatch):

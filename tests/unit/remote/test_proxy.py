@@ -145,7 +145,7 @@ def test_a_node_without_permissions_may_do_nothing_whatever_its_name(world, node
     assert tool.cib("cib_erase")[0] == errno.EACCES
 
 
-def test_a_forwarded_write_has_nothing_that_release_0_1_0_takes_for_a_privilege(world):
+def test_a_forwarded_write_carries_no_privilege(world):
     world.cibs.nodes["n2"].receive(CONNECTD, Write(request_id="w", operation="bump", user="root"))
     [forward] = [message for message in world.cibs.links["n2", "n1"] if isinstance(message, Forward)]
     assert (forward.module, forward.privileged, forward.groups, forward.write.user) == (False, False, (), "remote:root")

@@ -99,12 +99,6 @@ def test_a_successor_that_goes_on_gets_the_lock_and_its_reboots_of_others_are_fo
     assert msgspec.json.decode(shell.roots["n2"].path("/input").read_bytes(), type=Request).goes_on
 
 
-def test_a_successor_that_has_not_gone_on_is_no_success(shell, handover, served):
-    shell.let("n2", SERVER, prints=served())
-    with pytest.raises(ClientError, match="n2 has an earlier release, and has stopped after n1"):
-        handover.hand_over("n2", JOB, Lock(), print, later=["n3"])
-
-
 def test_the_successor_uses_the_operators_remote_shell_without_the_forwarded_agent(shell):
     script = shell.roots["n2"].path("/shell")
     script.write_text('echo "$HA_SSH, $HA_SSH_USER, $1, agent: ${SSH_AUTH_SOCK:-none}, sudo: $4"; exit 1')
@@ -140,13 +134,6 @@ def test_the_successors_failure_is_that_of_the_roll(shell, handover, served):
     with pytest.raises(ClientError, match="stopped at n1") as failure:
         handover.hand_over("n2", JOB, Lock(), print)
     assert (failure.value.code, failure.value.remedy) == (Exit.TIMEOUT, "see ha status")
-
-
-def test_a_node_of_release_0_3_0_sends_no_holder_and_no_remedy(shell, handover):
-    assert msgspec.json.decode(b'{"node":"n1","job":{}}', type=Request) == Request("n1", Job())
-    shell.let("n2", SERVER, prints=b'\n{"answer":null,"failure":[1,"stopped at n1"]}\n')
-    with pytest.raises(ClientError, match=r"^stopped at n1$"):
-        handover.hand_over("n2", JOB, Lock(), print)
 
 
 def test_a_node_whose_result_has_not_arrived_is_not_done(shell, handover, served):

@@ -77,15 +77,6 @@ def test_a_second_switchover_that_no_order_avoids_is_announced():
     ]
 
 
-def test_a_node_of_an_earlier_release_is_not_asked_to_go_on():
-    world = world_with(db="n2")
-    world.earlier.add("n3")
-    assert plan_of(world).successor.node == "n2"
-    world.earlier.add("n2")
-    assert plan_of(world).warnings[0].endswith("To take the promoted instances last, run the command on n2")
-    assert world.roll(REBOOT) and world.did("reboot") == ["n3", "n2", "n1"]
-
-
 @pytest.mark.parametrize("job", [replace(REBOOT, this_node_last=True), Job(("patch",), in_place=True)])
 def test_this_node_comes_last_on_request_and_in_place(job):
     world = world_with(db="n2")

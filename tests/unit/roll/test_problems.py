@@ -1,27 +1,20 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Which problems are new for a roll, also beside nodes and records of release 0.3.0."""
+"""Which problems are new for a roll."""
 
 import msgspec
 import pytest
 
 from ha.admin.roll.problems import new_problems, of_status, with_problems
-from ha.admin.roll.release_0_3_0 import sentence_marks
 from ha.client.problems import Problem, problem
-from ha.client.source.roll_record import NodeProgress, Record, newest_record
+from ha.client.source.roll_record import NodeProgress
 from ha.client.status.model import Status
 
 NODES = ["db-1", "db-2"]
 FAILED = "start of web failed on db-1, db-2: error"
-OF_0_3_0 = '{"job":"j","serial":4,"turn":{"node":"db-1","known":["37d806d6","581b812e"],"step":"return"}}'
-"""A record of that release, which knows the sentence FAILED."""
 
 
 def with_code(text, *nodes):
     return Problem("error", text, "", "operation-failed", ("web", "start", *nodes), "")
-
-
-def without_code(text):
-    return Problem("error", text, "", "", (), "")
 
 
 def is_new(after, progress):
@@ -51,39 +44,6 @@ def test_a_problem_is_known_by_its_code_and_subjects(before, after, expected, la
         return problem(severity, code, subjects, text)
 
     assert is_new(made(after, later_text), knowing(made(before, "some words"))) == expected
-
-
-@pytest.mark.parametrize(
-    ("before", "after", "expected"),
-    [
-        ("db-1 was silent for 0.5 s, 50 s ago", "db-1 was silent for 0.5 s, 2 min ago", False),
-        (FAILED, "start of web failed on db-2: error", False),
-        ("start of web failed on db-1: error", FAILED, True),
-        ("web-1 is not running", "web-2 is not running", True),
-        ("only 2 of 3 instances of web are running", "only 1 of 3 instances of web are running", True),
-    ],
-)
-@pytest.mark.parametrize(
-    ("first", "second"),
-    [(without_code, without_code), (without_code, with_code), (with_code, without_code)],
-    ids=["0.3.0", "upgraded", "downgraded"],
-)
-def test_a_problem_from_release_0_3_0_is_known_by_its_sentence(before, after, expected, first, second):
-    assert is_new(second(after), knowing(first(before))) == expected
-
-
-def test_the_record_of_release_0_3_0_is_continued():
-    progress = newest_record([OF_0_3_0]).current
-    other = with_code("start of db failed on db-2: error")
-    assert not is_new(with_code(FAILED, *NODES), progress) and is_new(other, progress)
-    accepted = with_problems(progress, [other], NODES)
-    assert not is_new(with_code(FAILED, *NODES), accepted) and not is_new(other, accepted)
-
-
-def test_release_0_3_0_finds_its_own_marks_in_a_record():
-    stored = msgspec.json.decode(Record("j", current=knowing(with_code(FAILED, *NODES))).to_text())
-    assert stored["turn"]["known"] == msgspec.json.decode(OF_0_3_0)["turn"]["known"]
-    assert set(stored["turn"]["known"]) == sentence_marks(FAILED, NODES)
 
 
 @pytest.mark.parametrize(

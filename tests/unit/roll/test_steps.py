@@ -58,9 +58,6 @@ def test_only_the_same_command_skips_the_nodes_that_are_done(second, commands):
     with pytest.raises(ClientError, match=r"(?s)stopped at n3.*n3 stays in standby"):
         world.roll(REBOOT)
     assert world.load().failure == "stopped at n3: the command failed" and world.did("reboot") == ["n2"]
-    world.earlier.update(("n1", "n2"))
-    with pytest.raises(ClientError, match="has to reboot n3 next"):
-        world.roll(second, on="n3")
     world.on_command = failing_on(None)
     world.roll(second)
     assert world.did("command") == commands and world.standby == set()

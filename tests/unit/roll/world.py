@@ -33,8 +33,6 @@ class World:
         self.on_command = lambda node: None
         self.lag = Counter()
         self.sentence = str
-        self.earlier = set()
-        """The nodes of release 0.3.0."""
         self.primaries, self.next_primaries = {}, {}
         """For each database, which runs on all nodes: its primary's node, and the nodes that it prefers after that."""
         self.resync_s, self.current_at = 0, Counter()
@@ -133,7 +131,7 @@ class World:
         ]
 
     def able_to_go_on(self, names):
-        return [name for name in names if name not in self.earlier]
+        return list(names)
 
     def is_in_standby(self, node):
         return node in self.standby
@@ -213,7 +211,6 @@ class World:
         return candidates[0]
 
     def hand_over(self, successor, job, lock, report, later=()):
-        assert not (later and successor in self.earlier)
         there = self._seen_from(successor)
         steps = Steps(job, there, there, report, there)
         record = steps.roll_node(self.own)

@@ -69,7 +69,7 @@ def test_crc_locks_nobody_out(cluster):
 
 
 def test_in_fips_mode_only_an_approved_method_is_chosen_or_taken(cluster, monkeypatch):
-    unapproved = Rotation(cluster, cluster.names, "chacha20-poly1305")  # like a coordinator of release 0.3.0
+    unapproved = Rotation(cluster, cluster.names, "chacha20-poly1305")  # like a coordinator that is not in FIPS mode
     monkeypatch.setattr(_hashlib, "get_fips_mode", lambda: 1)
     with pytest.raises(ClientError, match="n1, n2, n3 cannot use key 2: FIPS mode"):
         Rotation(cluster, cluster.names, "chacha20-poly1305")

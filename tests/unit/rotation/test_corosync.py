@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """A key rotation on corosync. Each reload of the fake checks that it does not split a partition."""
 
-import json
 import time
 from functools import partial
 from itertools import count
@@ -12,7 +11,6 @@ from ha.admin.kit.peers import Peers
 from ha.admin.kit.progress import wait_while
 from ha.admin.rotation import guard, offer, requests
 from ha.admin.rotation.corosync import Corosync, Status
-from ha.admin.rotation.corosync_steps import CorosyncRotation
 from ha.admin.rotation.steps import why_no_rotation
 from ha.client.errors import ClientError
 from tests.unit.rotation.machines import STALL_S, CorosyncCluster, HastyClock
@@ -174,30 +172,6 @@ def test_nothing_changes_while_a_node_is_in_doubt(cluster, fault, cause):
     with pytest.raises(ClientError, match=cause):
         cluster.rotate()
     assert cluster.files() == before
-
-
-def test_the_requests_of_release_0_3_0_are_served(cluster):
-    def ask(name, **request):
-        return json.loads(cluster.servers[name].answer(json.dumps(request).encode()))
-
-    assert isinstance(ask("n2", type="CheckCorosync")["answer"], str)
-    for kind in ("StoreCorosyncKey", "VerifyCorosyncKey"):
-        assert not any(ask(name, type=kind, key="a2V5")["failure"] for name in cluster.names)
-    assert not ask("n1", type="ReloadCorosync")["failure"]
-    assert cluster.only_key() == b"key"
-    offer_key(cluster, "n2")
-    assert "another key rotation" in ask("n2", type="StoreCorosyncKey", key="a2V5")["failure"][1]
-
-
-def test_a_node_of_release_0_3_0_gets_only_requests_that_it_knows(cluster, monkeypatch):
-    def serve(request):
-        assert isinstance(request, requests.CheckCorosync | requests.RequestOf030)
-        return present(requests.CheckCorosync() if isinstance(request, requests.CheckCorosync) else request)
-
-    former, present = cluster.only_key(), cluster.servers["n3"].serve
-    monkeypatch.setattr(cluster.servers["n3"], "serve", serve)
-    CorosyncRotation(cluster, cluster.names).run(print)
-    assert cluster.only_key() != former
 
 
 @pytest.mark.parametrize(("totem", "cause"), [("", "no key"), ("secauth: on\nkey: abc", "written in corosync.conf")])

@@ -7,9 +7,8 @@ import pytest
 from msgspec.structs import replace
 
 from ha.heartbeat.msg import ModuleStatus
-from ha.lib.machine import Local, Received, Remote
+from ha.lib.machine import Local, Received
 from ha.stonith.core.survivors import ANSWER_WAIT_MS, RETURNED_WAIT_MS
-from ha.stonith.msg import ROLL_CALL, DeviceRan, RunDevice
 from tests.unit.stonith.world import METADATA, POWER, World, primitive
 
 AGENT_MS = 100
@@ -107,21 +106,6 @@ def test_an_answer_after_the_success_is_recorded_as_a_failure_once() -> None:
     connect(world)
     world.new_view("n1", "n2", "n3")
     assert verdicts(world) == verdicts(world, "n2") == [True, False]
-
-
-@pytest.mark.parametrize("life", ["first", "second"])
-def test_the_refusal_of_an_earlier_release_counts_for_the_incarnation_that_is_a_member(life: str) -> None:
-    world = while_the_agent_runs()
-    questions = []
-    world.lost_mail = lambda _, to, message: isinstance(message, RunDevice) and not questions.append(message)
-    connect(world)
-    world.advance(AGENT_MS)
-    world.nodes["n1"].give(Received(Remote("n3", "stonithd"), DeviceRan(key=questions[-1].key, ok=False)))
-    assert (verdicts(world), questions[-1].device) == ([], ROLL_CALL)
-    world.lives["n3"] = life
-    world.new_view("n1", "n2", "n3")
-    world.nodes["n1"].give(Received(Remote("n3", "stonithd"), DeviceRan(key=questions[-1].key, ok=False)))
-    assert verdicts(world) == [life == "second"]
 
 
 @pytest.mark.parametrize(

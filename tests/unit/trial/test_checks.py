@@ -1,11 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Which checks of a change are tried on which nodes, and how the outcomes are reported."""
 
-import pytest
 from lxml import etree
 
 from ha.cib.language.checks import Check
-from ha.client.check_trial import MAX_LISTED, Tried, gap_of, release_failures, report_of, try_checks
+from ha.client.check_trial import MAX_LISTED, Tried, gap_of, report_of, try_checks
 from ha.client.plan.changed_checks import changed_checks
 from ha.client.plan.model import ChangedCheck, Plan, Step
 from ha.client.source.member_reports import MemberReport
@@ -60,24 +59,10 @@ def test_a_service_that_the_change_restarts_is_not_asked_to_pass_already():
     assert places(web(), web(TCP), steps=[stop]) == [((), ())]
 
 
-@pytest.mark.parametrize(("member", "relay", "words"), [
-    ({"release": "0.4.0"}, {"release": "0.30.0"}, ""),
-    ({"release": "0.3.0"}, {"release": "0.4.0"}, "earlier release"),
-    ({"release": "0.2.0", "gap": "earlier release"}, {"release": "0.4.0"}, "earlier release"),
-    ({"gap": "not a member"}, {"release": "0.4.0"}, "offline"),
-    ({"release": "0.4.0"}, {"release": "0.3.0"}, "this node cannot ask"),
-])  # fmt: skip
-def test_no_crmd_of_an_earlier_release_is_asked(member, relay, words):
-    gap = gap_of(MemberReport("n2", **member), MemberReport("n1", **relay))
-    assert words in gap and bool(gap) == bool(words)
-
-
-def test_a_host_needs_consent_while_release_0_3_0_could_become_the_dc():
-    hosted = ChangedCheck("shop", Check("http", "http://a/", host="b"), (), ())
-    reports = {"n1": MemberReport("n1", release="0.4.0"), "n3": MemberReport("n3", release="0.3.0")}
-    (failure,) = release_failures([WEB, hosted], reports)
-    assert failure.startswith("n3 has release 0.3.0, so the check of shop does")
-    assert release_failures([WEB], reports) == release_failures([hosted], {"n1": reports["n1"]}) == []
+def test_only_a_member_is_asked():
+    relay = MemberReport("n1", release="0.6.0")
+    assert gap_of(MemberReport("n2", release="0.5.0"), relay) == ""
+    assert "offline" in gap_of(MemberReport("n2", gap="not a member"), relay)
 
 
 def test_a_report_has_one_sentence_for_each_cause():

@@ -122,11 +122,10 @@ def test_a_validation_that_cannot_run_is_skipped_with_its_reason(short_path):
     nodes, standing = ("n1", "n2", "n3", "n4"), {"n3": {"maintenance": "true"}}
     with running_cluster(short_path, nodes=nodes, down=["n4"], transient=standing) as cluster:
         cluster.node.exit_codes["validate-all x"] = UNIMPLEMENTED
-        cluster.node.earlier_release.add("n2")
         (trial := cluster.trial(on="n1")).run()
     assert {each.node: each.reason for each in trial.actions if each.result == "skipped"} == {
-        "n1": "the agent does not have this action", "n2": "earlier release", "n3": "the node is in maintenance",
-        "n4": "the node is offline",
+        "n1": "the agent does not have this action", "n2": "the agent does not have this action",
+        "n3": "the node is in maintenance", "n4": "the node is offline",
     }  # fmt: skip
 
 
@@ -136,13 +135,6 @@ def test_the_stock_agent_nginx_is_tried_without_its_validation(cluster):
     cluster.node.cib, cluster.node.exit_codes["validate-all x"] = etree.tostring(cib), 2
     (trial := cluster.trial()).run()
     assert {each.result for each in trial.actions if each.action == "validate-all"} == {"skipped"}
-
-
-def test_nothing_starts_on_a_node_that_cannot_report(cluster):
-    cluster.node.earlier_release.add("n1")
-    code, text = cluster.failure()
-    assert code == Exit.UNAVAILABLE and "n1 cannot report the results of a trial" in text
-    assert cluster.changes() == [] and cluster.is_as_before
 
 
 def test_nothing_starts_while_a_validation_hangs(cluster):
