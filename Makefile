@@ -44,7 +44,7 @@ test: lint ## also a sample of the scenarios, short searches and real processes,
 	$(PARALLEL) $(QUICK) $(IN_PROCESS)
 	$(BY_FILE) $(QUICK) tests/real
 
-##   .ci/run	the gate: also the heavy tests and, as root, those with real peers and on hosts with systemd
+##   .ci/run	the gate: also all scenarios, the manual and, as root, a story for each subject on hosts with systemd
 ##
 ## Before a release:
 
@@ -101,29 +101,29 @@ lint: setup ## ruff on all code, mypy on ha/, and the import contracts
 lint-scripts: ## ShellCheck on shell scripts and ESLint on the console, for the files added since release 0.2.0
 	@.ci/lint-scripts
 
-test-simulated: setup ## the heavy tests with simulated clusters, such as most scenarios and the seeds that have found bugs
+test-simulated: setup ## the other scenarios, and the simulator's seeds that have found bugs
 	$(PARALLEL) $(HEAVY) $(SIMULATED)
 
 test-long: setup ## the other heavy tests that run in one process, such as Pacemaker's scheduler cases
 	$(PARALLEL) $(HEAVY) $(filter-out $(SIMULATED),$(IN_PROCESS))
 
-test-extra: setup ## the heavy tests with real processes, such as the manual's examples
+test-extra: setup ## with real processes: the manual's examples, an upgrade, secrets, and a test for each adapter
 	$(BY_FILE) $(HEAVY) tests/real
 
-test-peers: setup ## as root: the tests with Debian's programs, such as corosync, pacemaker-remoted, pcs and Chromium
+test-peers: setup ## as root: stories with Debian's corosync, systemd, pacemaker-remoted, pcs and Chromium
 	$(BY_FILE) $(GATE) tests/peers
 
 test-machines: setup ## as root: a cluster's life on hosts with systemd, from the package: HA_DEBIAN=13 for Debian 13
 	$(BIN)/python -m tests.lab.machines.images
 	$(BIN)/python -m pytest -n 3 --dist worksteal $(GATE) tests/machines
 
-test-twins: setup ## as root: a broad sample of the scenarios whose outcome under Pacemaker is recorded
+test-twins: setup ## as root: a sample of the scenarios whose outcome under Pacemaker is recorded
 	$(BIN)/python -m pytest -n 4 --dist worksteal $(GATE) tests/twins
 
 ##
 ## Longer runs and measurements:
 
-lab: setup ## as root: all of tests/peers, with the repeats that the gate leaves out
+lab: setup ## as root: all of tests/peers, of which the gate runs only a few
 	$(BIN)/python -m pytest tests/peers
 
 shells: setup ## as root: all tests of crmsh and pcs, and those in QEMU guests

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """A cluster's life on lab machines: from the package, under systemd, with a fence agent that really cuts the power.
 
-`make test-machines` runs these tests as root, except those with the marker `release`. The first run builds the images,
-and a run after a change of the product builds the package again. A test looks like this:
+`make test-machines` runs, as root, the tests with the marker `gate`. The release check runs the others. The first run
+builds the images, and a run after a change of the product builds the package again. A test looks like this:
 
-    @pytest.mark.parametrize("layer", MAINLY_BUILT_IN)   # the gate leaves corosync to the release check
+    @pytest.mark.parametrize("layer", LAYERS)
     def test_restart(shared, layer):
         with shared as cluster:                          # three machines, with the services of services.py
             with cluster.disturbing("n1"):               # resources may stop on n1; waits for the cluster at the end
@@ -18,7 +18,7 @@ operation ran into its timeout.
 cluster    sets up and operates a cluster
 shared     clusters that tests use one after another
 baseline   makes such a cluster ready for the next test, and keeps its history
-cases      the cluster layers as parameters, and which of them the gate runs
+cases      the cluster layers as parameters
 witness    what really happened, and the rules that hold in every test
 services   the resources of most tests
 page       a web page on a floating address, and a client that counts its gaps

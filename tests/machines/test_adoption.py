@@ -91,7 +91,6 @@ def check_with_a_warning(cluster):
     assert "warning: on n2: /etc/default/pacemaker:1: PCMK_fail_fast is ignored" in follow(cluster, "Check")
 
 
-@pytest.mark.release  # The gate adopts Pacemaker 3, and takes over from Pacemaker 2 by hand.
 def test_pacemaker_2_is_checked_adopted_in_spite_of_kills_and_handed_back():
     with with_remote_node(images.with_product(images.pacemaker_and_remote("12")), 3) as cluster:
         before = cluster.run(ALPHA, "cibadmin --query --no-children")
@@ -115,6 +114,7 @@ def test_pacemaker_2_is_checked_adopted_in_spite_of_kills_and_handed_back():
         cluster.run_on_all("! ls /run/systemd/system/*.service.d/*heartbeat.conf")
 
 
+@pytest.mark.gate
 def test_pacemaker_3_is_adopted_after_a_failed_step_and_handed_back_in_maintenance():
     with with_remote_node(images.beside_pacemaker_3(), 2) as cluster:
         forbid_root_login(cluster.machines)
@@ -138,7 +138,6 @@ def test_pacemaker_3_is_adopted_after_a_failed_step_and_handed_back_in_maintenan
         cluster.run_on_all("! ls /run/systemd/system/*.service.d/*heartbeat.conf")
 
 
-@pytest.mark.release  # The gate hands back a cluster that it has adopted.
 def test_a_cluster_that_began_with_heartbeat_returns_from_a_failed_hand_back_and_then_goes_to_pacemaker_3():
     with booted(images.beside_pacemaker_3(), 2) as cluster:
         cluster.run_on_all("ha commands switch")

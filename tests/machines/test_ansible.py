@@ -7,8 +7,6 @@ The fourth machine is the tutorial's libvirt host and the control node. It takes
 import contextlib
 import re
 
-import pytest
-
 from tests.documents import REPOSITORY, blocks, is_shown_by
 from tests.lab.machines import images, ubuntu
 from tests.machines import test_tutorial as tutorial
@@ -78,7 +76,6 @@ def test_the_role_builds_a_cluster_of_two_nodes():
         cluster.run_on_all("systemctl is-enabled heartbeat && ! ls -d /var/cache/heartbeat-ansible.*")
 
 
-@pytest.mark.release  # The gate runs the role once, on two nodes.
 def test_the_role_builds_the_cluster_of_the_tutorial():
     with built_by_the_role(3) as cluster:
         before = cluster.run_on_all(STATE)
@@ -91,7 +88,6 @@ def test_the_role_builds_the_cluster_of_the_tutorial():
         assert [name for name in cluster.nodes if cluster[name].processes("nginx")] == ["n1"]
 
 
-@pytest.mark.release  # The gate has the names in tests/unit/test_ansible_role.py.
 def test_the_role_installs_the_agents_by_ubuntus_names():
     with built_by_the_role(2, ubuntu.with_ubuntus_names(with_ansible(images.debian("12")))) as cluster:
         cluster.run_on_all(f"dpkg --status {' '.join(ubuntu.PACKAGES)} >/dev/null")

@@ -7,14 +7,10 @@ These programs are Debian's builds. The repository has empty stand-ins for the p
 import json
 import shutil
 
-import pytest
-
 from tests.documents import REPOSITORY
 from tests.lab.machines import images, rpms
 from tests.machines.cluster import booted
 from tests.machines.test_ansible import PLAY, PLAY_TIMEOUT_S, changes
-
-pytestmark = pytest.mark.release  # The gate runs the role with the deb, and installs the rpm without the role.
 
 NEEDED = {"n1": "resource-agents fence-agents-all iproute", "n2": "resource-agents fence-agents iproute2"}
 REPOSITORY_OF_STAND_INS = f"""

@@ -70,6 +70,7 @@ def restored_onto_empty_machines(saved: str, count: int) -> Iterator[Cluster]:
         yield cluster
 
 
+@pytest.mark.gate
 def test_a_backup_with_a_secret_restores_the_cluster_onto_empty_machines():
     with serving("heartbeat", count=2) as cluster:
         forbid_root_login(cluster.machines)
@@ -81,7 +82,6 @@ def test_a_backup_with_a_secret_restores_the_cluster_onto_empty_machines():
         confirm(cluster, configuration)
 
 
-@pytest.mark.release  # The gate has the test above, in which all nodes answer.
 def test_a_restore_is_refused_while_a_node_is_in_doubt():
     with serving("heartbeat") as cluster:
         configuration = save_with_a_secret(cluster)
@@ -110,7 +110,6 @@ def test_a_restore_is_refused_while_a_node_is_in_doubt():
         confirm(cluster, configuration)
 
 
-@pytest.mark.release  # The gate has these commands on the built-in layer.
 def test_a_cluster_on_corosync_is_restored_from_the_backup_that_destroy_saves():
     with serving("corosync", count=2) as cluster:
         rotate(cluster, "/etc/corosync/authkey", "corosync-quorumtool | grep 'Ring ID'")

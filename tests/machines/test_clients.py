@@ -6,8 +6,6 @@ In the two long tests, each client configures one cluster and fences a node of i
 
 from dataclasses import dataclass
 
-import pytest
-
 from tests.lab.machines import images
 from tests.machines import services
 from tests.machines.cluster import TOKEN_ROUNDS, booted
@@ -195,7 +193,6 @@ def test_pcs_sets_up_a_cluster_that_both_clients_configure_and_operate():
         cluster.run("n1", "grep -rq exporter /var/lib/heartbeat/crm/destroyed-*")
 
 
-@pytest.mark.release  # The gate has the short form above.
 def test_on_corosync():
     with booted(images.beside_pacemaker_3()) as cluster:
         set_up_with_pcs(cluster)
@@ -209,7 +206,6 @@ def test_on_corosync():
         stop(cluster, "pcs cluster stop --all")
 
 
-@pytest.mark.release  # The gate has both clients on corosync, and this layer's units in test_command_names.py.
 def test_on_the_built_in_layer():
     with booted(images.beside_pacemaker_3()) as cluster:
         cluster.run_on_all("ha commands switch")

@@ -90,7 +90,6 @@ def test_the_packaged_console_starts_a_service():
         assert serving_node(cluster, client="n1") == "n1"
 
 
-@pytest.mark.release  # The gate has the test above, and the forms and the history on a playground.
 def test_forms_build_the_tutorials_service_and_the_history_restores_it():
     with booted(image_for("heartbeat"), 4) as cluster:
         cluster.nodes.remove("n4")

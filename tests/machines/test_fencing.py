@@ -5,7 +5,7 @@ import pytest
 
 from tests.lab.hosts import wait_until
 from tests.machines import services
-from tests.machines.cases import MAINLY_BUILT_IN
+from tests.machines.cases import LAYERS
 from tests.machines.cluster import TIMEOUT_S, running
 
 CANNOT_STOP = """#!/bin/sh
@@ -43,7 +43,8 @@ esac
 """
 
 
-@pytest.mark.parametrize("layer", MAINLY_BUILT_IN)
+@pytest.mark.gate("heartbeat")
+@pytest.mark.parametrize("layer", LAYERS)
 def test_a_device_that_does_not_list_the_dc_is_skipped_and_the_next_dc_sends_the_alert(shared, layer):
     with shared as cluster:
         dc = cluster.status("n1")["dc"]
@@ -102,6 +103,7 @@ def add_devices_with_a_fixed_port(cluster, *ports):
     cluster.settle()
 
 
+@pytest.mark.gate
 def test_a_device_whose_fixed_port_is_another_node_does_not_fence_the_target(shared):
     with shared as cluster, cluster.disturbing(*cluster.nodes):
         add_devices_with_a_fixed_port(cluster, "n2", "n3", "n1")
@@ -112,7 +114,6 @@ def test_a_device_whose_fixed_port_is_another_node_does_not_fence_the_target(sha
         cluster["n3"].await_boot(after=boots)
 
 
-@pytest.mark.release  # A rare race. In the gate, the other tests fence with fence_apc's declared parameter.
 def test_a_node_that_still_reads_a_new_agents_metadata_fences_with_the_declared_parameter():
     with running("heartbeat") as cluster:
         for machine in cluster.machines:
@@ -144,7 +145,7 @@ def reboot_n1_until_the_outlet_of_n2_is_off(cluster):
     cluster.switch.execute(["olOff", "2"])
 
 
-@pytest.mark.parametrize("layer", MAINLY_BUILT_IN)
+@pytest.mark.parametrize("layer", LAYERS)
 @pytest.mark.cluster(nodes=2, is_spoiled_after=True)
 def test_the_last_node_starts_alone_only_with_proof_and_fences_itself_after_a_failed_stop(shared, layer):
     with shared as cluster:

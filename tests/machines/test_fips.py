@@ -8,7 +8,7 @@ import pytest
 
 from tests.documents import REPOSITORY
 from tests.lab.machines import images
-from tests.machines.cases import LAYERS, MAINLY_BUILT_IN
+from tests.machines.cases import LAYERS
 from tests.machines.cluster import COROSYNC_CONF, INSTALL, booted, deliver_package, image_for, running
 
 OPENSSL_CNF = """\
@@ -71,7 +71,7 @@ def with_the_provider(layer):
         yield cluster
 
 
-@pytest.mark.parametrize("layer", MAINLY_BUILT_IN)
+@pytest.mark.parametrize("layer", LAYERS)
 def test_a_cluster_forms_and_fails_over_with_the_fips_provider(layer):
     with with_the_provider(layer) as cluster:
         for name in cluster.nodes:
@@ -85,7 +85,6 @@ def test_a_cluster_forms_and_fails_over_with_the_fips_provider(layer):
         write_on_each_node(cluster, "after-the-boot")
 
 
-@pytest.mark.release  # The gate has the keys and the certificate in tests/unit/test_fips.py.
 @pytest.mark.parametrize("layer", LAYERS)
 def test_the_administration_works_with_the_fips_provider(layer):
     with with_the_provider(layer) as cluster:
@@ -99,7 +98,6 @@ def test_the_administration_works_with_the_fips_provider(layer):
         cluster.check_services()
 
 
-@pytest.mark.release  # The gate compares the checksums and packets of both modes in tests/unit/test_fips.py.
 def test_a_node_of_the_last_release_moves_into_fips_mode_and_back():
     """It runs beside a node of that release. Debian 12's OpenSSL is too old for the checksum, as RHEL 9.4's is."""
     with running("heartbeat", image_for("heartbeat", images.LAST_RELEASE), count=2) as cluster:

@@ -63,8 +63,7 @@ def follow(cluster, typed, *, ends_with_heartbeat):
     return output
 
 
-# The gate swaps one node's manager, and adopts a cluster in test_adoption.py.
-@pytest.mark.parametrize("count", [1, pytest.param(3, marks=pytest.mark.release)])
+@pytest.mark.parametrize("count", [1, 3])
 def test_a_running_cluster_swaps_its_manager_and_back_without_stopping_resources(count):
     rack = "crm_attribute --node n1 --name rack"
     with under_pacemaker(images.pacemaker(), count) as cluster:
@@ -87,7 +86,6 @@ def test_a_running_cluster_swaps_its_manager_and_back_without_stopping_resources
         cluster.check_services()
 
 
-@pytest.mark.release  # The gate swaps the manager above, and changes the layer in test_sbd_and_layers.py.
 def test_a_running_cluster_moves_to_the_built_in_layer_and_back_without_stopping_resources():
     with under_pacemaker(images.pacemaker()) as cluster:
         install(cluster)

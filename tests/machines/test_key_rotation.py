@@ -12,7 +12,6 @@ from tests.machines.test_absent_peer import start_with_device
 GUARD_TIMEOUT_S = 180
 
 
-@pytest.mark.release  # It waits for an offer to expire. The gate has a node with the wrong key in test_two_nodes.py.
 def test_a_lost_coordinator_returns_by_itself_and_a_node_with_the_wrong_key_fences_nobody():
     with booted(images.with_product(images.quorum_device())) as cluster:
         start_with_device(cluster)

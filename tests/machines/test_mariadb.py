@@ -22,9 +22,6 @@ from tests.machines.recipes import await_no_warning, holders, in_use, text_in_re
 from tests.machines.witness import logged_events
 from tests.real.support.false_alarms import assert_no_false_alarm
 
-# The gate also loses a primary whose replicas differ, in tests/peers/manual/test_databases.py.
-release = pytest.mark.release
-
 WRITE_EVERY_S = 0.25
 ADD, CONNECT = "Add MariaDB to the cluster", "Connect the clients"
 SWITCH, RETURN = "Switch over to another node", "When a node returns"
@@ -153,6 +150,7 @@ def server_pids(cluster: Cluster) -> list[str]:
     return cluster.run_on_all("cat /run/mysqld/mysqld.pid")
 
 
+@pytest.mark.gate
 def test_a_used_database_survives_a_switchover_and_a_power_cut() -> None:
     with database() as cluster, losing_no_write(cluster) as client:
         first, second, _ = roles(cluster)
@@ -174,7 +172,6 @@ def test_a_used_database_survives_a_switchover_and_a_power_cut() -> None:
         assert query(cluster, third, "SELECT COUNT(*) FROM office.staff") == "2"
 
 
-@release
 def test_a_switchover_a_power_cut_and_a_roll() -> None:
     with database() as cluster, losing_no_write(cluster) as client:
         switchover, roll = between(SWITCH, RETURN)
@@ -210,7 +207,6 @@ def test_a_switchover_a_power_cut_and_a_roll() -> None:
         print(f"waiting requests were released after {client.releases_s} s")
 
 
-@release
 def test_replication_is_cut_before_the_primary_is_lost() -> None:
     with database() as cluster, losing_no_write(cluster) as client:
         # The successor lacks writes, the other replica has not applied them, and the last commits have reached neither.
@@ -255,7 +251,6 @@ def test_replication_is_cut_before_the_primary_is_lost() -> None:
         cluster.run(primary, f"ha node online {primary}")
 
 
-@release
 def test_no_server_is_promoted_that_may_lack_a_write() -> None:
     with database() as cluster:
         with losing_no_write(cluster) as client:
@@ -306,7 +301,6 @@ def test_no_server_is_promoted_that_may_lack_a_write() -> None:
             power_on(cluster, primary)
 
 
-@release
 def test_a_broken_replica_is_reported_and_copied_again() -> None:
     with database() as cluster, losing_no_write(cluster) as client:
         forbid_root_login(cluster.machines)
@@ -334,7 +328,6 @@ def test_a_broken_replica_is_reported_and_copied_again() -> None:
         await_problem(cluster, primary, "the server could lose writes")
 
 
-@release
 def test_a_preferred_server_that_has_missed_the_binary_logs_gives_way_to_the_others() -> None:
     with database() as cluster, losing_no_write(cluster) as client:
         primary, other, outdated = roles(cluster)
@@ -351,7 +344,6 @@ def test_a_preferred_server_that_has_missed_the_binary_logs_gives_way_to_the_oth
         cluster.run(outdated, "ha-mariadb copy")
 
 
-@release
 def test_refused_logins_and_a_full_server_stop_nothing() -> None:
     with database() as cluster, losing_no_write(cluster) as client:
         primary, replica, _ = roles(cluster)
@@ -411,7 +403,6 @@ def test_neither_a_lock_on_a_replica_nor_a_default_for_applications_holds_up_a_f
         await_problem(cluster, replica, f"on {replica}: a failover loses the writes that binlog_do_db")
 
 
-@release
 def test_a_long_recovery_a_frozen_server_and_a_full_disk() -> None:
     with database() as cluster, losing_no_write(cluster) as client:
         # The restarted server opens only when somebody has written to this pipe.
@@ -443,7 +434,6 @@ def test_a_long_recovery_a_frozen_server_and_a_full_disk() -> None:
         assert server_pids(cluster) == before
 
 
-@release
 def test_the_routine_of_an_administrator() -> None:
     with database() as cluster:
         with losing_no_write(cluster) as client:
@@ -547,7 +537,6 @@ def test_two_nodes_lose_no_write_and_are_never_called_well() -> None:
         await_healthy(cluster)
 
 
-@release
 def test_a_cluster_of_the_last_release_is_upgraded_by_a_roll() -> None:
     with in_use(images.with_product(recipe.servers(), images.LAST_RELEASE)) as cluster:
         recipe.prepare(cluster, is_used=False)
@@ -572,7 +561,6 @@ def test_a_cluster_of_the_last_release_is_upgraded_by_a_roll() -> None:
             await_no_warning(cluster)
 
 
-@release
 def test_the_example_of_release_0_3_works_and_moves_to_the_new_one_as_the_changelog_says() -> None:
     changes = {"read_only=on": f"read_only=on\n{EARLIER_SETTINGS}", "GRANT ": f"GRANT {EARLIER_ACCOUNT}"}
     with in_use(images.with_product(recipe.servers())) as cluster:

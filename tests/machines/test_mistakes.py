@@ -4,7 +4,7 @@
 import pytest
 
 from tests.lab.hosts import wait_until
-from tests.machines.cases import MAINLY_BUILT_IN
+from tests.machines.cases import LAYERS
 from tests.machines.cluster import TIMEOUT_S
 
 NEEDS_TID = """#!/bin/sh
@@ -24,7 +24,7 @@ CREATE = """cibadmin --modify --allow-create --xml-text '<configuration>
 <constraints><rsc_location id="first" rsc="target" node="n2" score="INFINITY"/></constraints></configuration>'"""
 
 
-@pytest.mark.parametrize("layer", MAINLY_BUILT_IN)
+@pytest.mark.parametrize("layer", LAYERS)
 @pytest.mark.cluster(nodes=2)
 def test_a_mistake_takes_down_no_more_than_itself(shared, layer):
     with shared as cluster:

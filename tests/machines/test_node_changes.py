@@ -234,12 +234,11 @@ def story_from_one_node(layer):
         story.check_gaps()
 
 
-# The release check adds the faults and steps that the next test and tests/unit/nodes cover in the gate.
 @pytest.mark.parametrize(
     ("layer", "is_extended"),
     [
         pytest.param("corosync", False, id="corosync-plain"),
-        *(pytest.param(layer, True, id=f"{layer}-extended", marks=pytest.mark.release) for layer in LAYERS),
+        *(pytest.param(layer, True, id=f"{layer}-extended") for layer in LAYERS),
     ],
 )
 def test_a_cluster_grows_has_a_node_replaced_and_readdressed_and_shrinks(layer, is_extended):
@@ -263,6 +262,7 @@ def test_a_cluster_grows_has_a_node_replaced_and_readdressed_and_shrinks(layer, 
             remove(story, "n2")
 
 
+@pytest.mark.gate
 def test_one_node_on_the_built_in_layer_gets_a_partner_that_is_lost_replaced_and_removed():
     with story_from_one_node("heartbeat") as story:
         # The DC's wait for joins ends before it has loaded the CIB, and n2 joins later still.
@@ -277,8 +277,6 @@ def test_one_node_on_the_built_in_layer_gets_a_partner_that_is_lost_replaced_and
         assert story.cluster.switch.fenced == ["n2", "n4"]
 
 
-# In the gate, the previous test replaces a node of such a pair, and tests/unit/nodes interrupts the commands.
-@pytest.mark.release
 @pytest.mark.parametrize("layer", LAYERS)
 def test_three_nodes_become_a_pair_without_an_arbiter_whose_lost_node_is_replaced_in_several_runs(layer):
     with page.serving(layer, spare=1) as cluster, page.fetching(cluster) as client:

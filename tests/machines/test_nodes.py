@@ -6,7 +6,7 @@ import re
 import pytest
 
 from tests.machines import services
-from tests.machines.cases import LAYERS, MAINLY_BUILT_IN
+from tests.machines.cases import LAYERS
 from tests.machines.cluster import COROSYNC_CONF, INSTALL, booted, deliver_package, image_for, running
 
 FOURTH_NODE = "    node {\n        name: n4\n        nodeid: 4\n        ring0_addr: 192.0.2.4\n    }\n"
@@ -97,7 +97,7 @@ def remove_reinstall_and_purge_the_package(cluster):
     assert cluster.run(node, f"{leftovers} ! -path '/usr/lib/heartbeat/*'; dpkg-divert --list heartbeat-ha") == ""
 
 
-@pytest.mark.parametrize("layer", MAINLY_BUILT_IN)
+@pytest.mark.parametrize("layer", LAYERS)
 def test_nodes_join_a_disk_fills_and_the_package_is_removed(layer):
     with booted(image_for(layer)) as cluster:
         set_up_as_the_manual_does(cluster, layer)
@@ -105,8 +105,6 @@ def test_nodes_join_a_disk_fills_and_the_package_is_removed(layer):
         remove_reinstall_and_purge_the_package(cluster)
 
 
-# The gate changes nodes in test_node_changes.py, and by hand in tests/real/membership.
-@pytest.mark.release
 @pytest.mark.parametrize("layer", LAYERS)
 def test_a_node_is_added_and_deleted_by_hand(layer):
     with running(layer, spare=1) as cluster:

@@ -10,6 +10,7 @@ FILL = "while :; do head -c 1000000 /dev/zero >>/run/runaway; sleep 0.05; done"
 SHRINK = "mount -o remount,size=$(($(df --output=used /run | tail -1) + 2048))k /run"
 
 
+@pytest.mark.gate
 @pytest.mark.cluster(nodes=2)
 def test_a_queued_restart_and_a_full_run_fail_nothing(shared):
     with shared as cluster:

@@ -14,29 +14,17 @@ from tests.machines.cluster import INSTALL, TIMEOUT_S, booted, deliver_package, 
 
 INSTALL_SUPERVISOR = f"apt-get install -y {images.SPARE_PACKAGES}/supervisor_*.deb"
 FOREIGN = "[program:foreign]\ncommand=/bin/sleep infinity\n"
-REMOVE_MODULES = """
-dpkg-deb --raw-extract /lab/ha.deb /tmp/tree
-cd /tmp/tree
-rm -r usr/lib/ha/lib/*/site-packages usr/share/doc/heartbeat-ha/html
-sed -i -e '\\| usr/lib/ha/lib/.*/site-packages/|d' -e '\\| usr/share/doc/heartbeat-ha/html/|d' DEBIAN/md5sums
-dpkg-deb -Zgzip -z1 --build . /lab/ha.deb
-"""
-"""Builds the package again without its Python modules and the manual's site."""
 
 
-@pytest.mark.parametrize(
-    "preparation",
-    # The gate leaves out the modules and the site, which take lintian two minutes.
-    [pytest.param(REMOVE_MODULES, id="without-modules"), pytest.param("", id="whole", marks=pytest.mark.release)],
-)
-def test_lintian_finds_no_error(preparation):
+def test_lintian_finds_no_error():
     """It is the lintian of the machines' Debian. It exits with 2 after an error, and with 1 if it fails itself."""
-    script = f"{preparation}lintian --allow-root /lab/ha.deb >/lab/report || [ $? = 2 ]"
+    script = "lintian --allow-root /lab/ha.deb >/lab/report || [ $? = 2 ]"
     with_lintian = images.with_packages(images.debian(), "lintian")
     checked = with_lintian.extended(f"report{images.DEBIAN}", script, {"ha.deb": images.package().read_bytes()})
     assert re.findall(r"^E: .*", (checked.results / "report").read_text(), re.MULTILINE) == []
 
 
+@pytest.mark.gate
 def test_the_package_is_below_usr_and_outlives_the_default_python():
     listed = subprocess.check_output(["dpkg-deb", "--contents", images.package()], text=True)
     assert set(re.findall(r" \./(\w+)/", listed)) == {"etc", "usr"}
@@ -45,12 +33,14 @@ def test_the_package_is_below_usr_and_outlives_the_default_python():
     assert re.fullmatch(r"python3\.\d+", interpreter) and interpreter in depends.split(", ") and "<<" not in depends
 
 
+@pytest.mark.gate
 def test_the_folder_of_the_build_leaves_no_trace_in_the_commands():
     extract = f"dpkg-deb --fsys-tarfile {images.package()} | tar -xO ./usr/lib/ha/bin/crm_mon"
     first_line = subprocess.check_output(extract, shell=True, text=True).splitlines()[0]
     assert re.fullmatch(r"#!/usr/lib/ha/bin/toolsd-client /usr/lib/ha/bin/python[\d.]*", first_line)
 
 
+@pytest.mark.gate
 def test_the_package_recommends_the_agents_by_the_names_of_debian_and_of_ubuntu():
     field = subprocess.check_output(["dpkg-deb", "--field", images.package(), "Recommends"], text=True)
     choices = [each.replace("|", " ").split() for each in field.split(",") if "-agents" in each]
@@ -58,6 +48,7 @@ def test_the_package_recommends_the_agents_by_the_names_of_debian_and_of_ubuntu(
     assert [choice[-2] for choice in choices] == [choice[-1].rpartition("-")[0] for choice in choices]
 
 
+@pytest.mark.gate
 def test_the_listed_libraries_are_the_installed_and_the_locked_ones():
     with booted(image_for("heartbeat"), 1) as cluster:
         listed = cluster.run("n1", "cat /usr/share/doc/heartbeat-ha/libraries.txt").partition("\n\n")[2]

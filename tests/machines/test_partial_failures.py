@@ -9,7 +9,7 @@ import pytest
 from tests.lab import disks
 from tests.lab.hosts import wait_until
 from tests.machines import services
-from tests.machines.cases import MAINLY_BUILT_IN
+from tests.machines.cases import LAYERS
 from tests.machines.cluster import TIMEOUT_S, booted, image_for, running
 
 STATE = "/var/lib/heartbeat"
@@ -36,7 +36,7 @@ def disk_problems(cluster, name):
     return [problem for problem in status["problems"] if problem.get("check") == "disks"]
 
 
-@pytest.mark.parametrize("layer", MAINLY_BUILT_IN)
+@pytest.mark.parametrize("layer", LAYERS)
 def test_a_read_only_disk_is_reported_and_stops_no_service(layer):
     if reason := disks.why_not():
         pytest.skip(reason)

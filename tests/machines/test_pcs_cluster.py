@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The commands of pcs that need pcsd and systemd set up, start, stop and destroy a cluster on corosync."""
 
-import pytest
-
 from tests.lab.machines import images
 from tests.machines import services
 from tests.machines.cluster import booted
@@ -11,7 +9,6 @@ SETUP = "pcs cluster setup lab n1 addr=192.0.2.1 n2 addr=192.0.2.2 n3 addr=192.0
 START = "pcs cluster start --all --wait"
 
 
-@pytest.mark.release  # In the gate, the pcs of Debian 13 sets up, stops and destroys one: test_clients.py.
 def test_pcs_sets_up_starts_stops_and_destroys_a_cluster():
     with booted(images.with_product(images.pacemaker())) as cluster:
         nodes = cluster.nodes

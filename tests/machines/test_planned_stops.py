@@ -6,13 +6,13 @@ import pytest
 from ha.crm.model.self_fencing import proof_lifetime_ms
 from tests.lab.hosts import now
 from tests.machines import services
-from tests.machines.cases import MAINLY_BUILT_IN
+from tests.machines.cases import LAYERS
 from tests.machines.test_self_fencing import TIMES_S, fencing_itself
 
 STOP = "systemctl stop heartbeat"
 
 
-@pytest.mark.parametrize("layer", MAINLY_BUILT_IN)
+@pytest.mark.parametrize("layer", LAYERS)
 def test_stopping_two_nodes_at_once_lets_the_third_stop_its_services_first(layer):
     deadtime_s, timeout_s = TIMES_S[layer]
     stop_s = proof_lifetime_ms(deadtime_s * 1000) // 1000 + timeout_s

@@ -128,7 +128,6 @@ def await_recovery(cluster: Cluster) -> str:
     return await_healthy(cluster)
 
 
-@pytest.mark.release  # The gate has the set-up on the right node, and the refusal of a copy on the primary.
 def test_an_unprepared_server_is_no_primary_and_a_setup_on_the_wrong_node_keeps_the_data() -> None:
     with booted(images.with_product(recipe.servers()), 2) as cluster:
         query(cluster, "n1", "CREATE DATABASE shop")
@@ -142,6 +141,7 @@ def test_an_unprepared_server_is_no_primary_and_a_setup_on_the_wrong_node_keeps_
         assert "has databases of its own" in cluster.run("n2", "! ha-postgresql setup n1")
 
 
+@pytest.mark.gate
 def test_no_acknowledged_write_is_lost_in_a_switchover_two_crashes_and_a_roll() -> None:
     with database() as (cluster, client):
         switchover, roll = between(SWITCH, RETURN)
@@ -209,7 +209,6 @@ def test_no_acknowledged_write_is_lost_in_a_switchover_two_crashes_and_a_roll() 
         await_no_warning(cluster)
 
 
-@pytest.mark.release  # The gate has single failures, and a cut of the replication before one.
 def test_double_faults_delay_the_promotion_and_lose_nothing() -> None:
     with database() as (cluster, client):
         first = await_healthy(cluster)
@@ -247,7 +246,6 @@ def test_double_faults_delay_the_promotion_and_lose_nothing() -> None:
         assert_equal_copies(cluster, await_healthy(cluster))
 
 
-@pytest.mark.release  # The gate has a replica that returns by itself.
 def test_a_replica_that_cannot_follow_is_reported_and_repaired() -> None:
     with database(used=False) as (cluster, client):
         primary = await_healthy(cluster)
@@ -277,13 +275,12 @@ def test_a_replica_that_cannot_follow_is_reported_and_repaired() -> None:
         wait_until(lambda: not sole_copies(cluster, stale), TIMEOUT_S, every=1, what="the end of the mark")
 
 
-@pytest.mark.release  # The gate has three nodes, and test_two_nodes.py the fencing of a pair.
 def test_one_of_two_servers_commits_alone_and_the_other_is_not_promoted_without_it() -> None:
     with database(2) as (cluster, client):
         first = await_healthy(cluster)
         (second,) = others(cluster, first)
         await_no_warning(cluster)
-        query(cluster, first, "CHECKPOINT")  # The gate rewinds a primary that has had none since its promotion.
+        query(cluster, first, "CHECKPOINT")  # The first test rewinds a primary without one since its promotion.
         cut_replication(cluster, first, second)
         assert_commits_wait(cluster, client, first)
 
@@ -311,7 +308,6 @@ def test_one_of_two_servers_commits_alone_and_the_other_is_not_promoted_without_
         await_no_warning(cluster)
 
 
-@pytest.mark.release  # The gate has the set-up of new servers.
 def test_the_example_of_release_0_3_moves_to_the_new_one_as_the_changelog_says(tmp_path: Path) -> None:
     page = tmp_path / "databases.md"
     page.write_text(text_in_release("0.3.0", "docs/howto/databases.md"))
@@ -335,7 +331,6 @@ def test_the_example_of_release_0_3_moves_to_the_new_one_as_the_changelog_says(t
         await_no_warning(cluster)
 
 
-@pytest.mark.release  # The gate upgrades a cluster with other services.
 def test_the_recipe_of_the_last_release_is_upgraded_by_a_roll_without_a_restart() -> None:
     with database(release=images.LAST_RELEASE, used=False) as (cluster, client):
         primary = await_healthy(cluster)
@@ -353,7 +348,6 @@ def test_the_recipe_of_the_last_release_is_upgraded_by_a_roll_without_a_restart(
         assert await_healthy(cluster) != primary
 
 
-@pytest.mark.release  # The gate has a weak synchronous_commit, and a promotion by hand while the cluster runs.
 def test_a_database_of_the_last_release_is_upgraded_and_survives_its_administrator() -> None:
     with database(release=images.LAST_RELEASE, used=False) as (cluster, client):
         for name in cluster.nodes:
@@ -422,7 +416,6 @@ def test_a_database_of_the_last_release_is_upgraded_and_survives_its_administrat
         assert await_recovery(cluster) == kept
 
 
-@pytest.mark.release  # The gate has three new servers, of which one is promoted by hand.
 def test_a_pair_with_an_earlier_timeline_promotes_neither_a_new_copy_nor_a_stray() -> None:
     with in_use(images.with_product(recipe.servers()), 2) as cluster:
         promote = f"touch {FOLDER}/main/standby.signal && {CONTROL} start && {CONTROL} promote"

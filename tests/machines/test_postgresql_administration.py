@@ -8,8 +8,6 @@ import re
 from collections.abc import Iterator
 from dataclasses import replace
 
-import pytest
-
 from tests.documents import Block
 from tests.lab.client_protocols import PostgreSQL
 from tests.lab.hosts import wait_until
@@ -21,8 +19,6 @@ from tests.machines.cluster import TIMEOUT_S, Cluster
 from tests.machines.postgresql_recipe import await_healthy, query
 from tests.machines.recipes import await_no_warning, in_use
 from tests.real.support.recipes import section
-
-pytestmark = pytest.mark.release  # The gate has a used database with an archive, and a roll.
 
 PAGE = "postgresql-administration.md"
 HEADINGS = (

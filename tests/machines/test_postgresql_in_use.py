@@ -5,8 +5,6 @@ from __future__ import annotations
 
 import json
 
-import pytest
-
 from tests.lab.hosts import wait_until
 from tests.machines import postgresql_recipe as recipe
 from tests.machines.cluster import TIMEOUT_S, Cluster
@@ -24,8 +22,6 @@ from tests.machines.test_postgresql import (
     others,
     repair_replication,
 )
-
-pytestmark = pytest.mark.release  # The gate has these situations with a fake server, in tests/unit/postgresql.
 
 PSQL = ["setpriv", "--reuid=postgres", "psql", "-d", "postgres", "-c"]
 SAVEPOINTS = """DO $$ BEGIN FOR n IN 1..100 LOOP

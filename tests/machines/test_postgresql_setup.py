@@ -13,8 +13,6 @@ from tests.machines import postgresql_recipe as recipe
 from tests.machines.cluster import TIMEOUT_S, Cluster, booted
 from tests.machines.postgresql_recipe import query
 
-pytestmark = pytest.mark.release  # The gate has a set-up that succeeds, and the unit tests have each finding.
-
 SETTINGS, FOLDER = "/etc/postgresql/15/main", "/var/lib/postgresql/15"
 DATA, UNIT, SETUP = f"{FOLDER}/main", "postgresql@15-main", "ha-postgresql setup n2 n3"
 WAL, SPACE = "/srv/wal", "/srv/space"

@@ -3,8 +3,6 @@
 
 import signal
 
-import pytest
-
 from ha.cib.language.required_links import CARRIERS
 from ha.lib.log_events import OperationFinished
 from tests.lab.hosts import wait_until
@@ -126,7 +124,6 @@ def test_a_client_writes_through_nginx():
             assert not client.lost()
 
 
-@pytest.mark.release  # The gate has nginx on two nodes, with fencing.
 def test_haproxy_on_three_nodes_without_fencing():
     image = images.with_packages(proxy_recipe.servers(), "haproxy")
     with in_use(images.with_product(image)) as cluster:

@@ -16,7 +16,7 @@ import pytest
 from tests.lab.hosts import wait_until
 from tests.lab.machines import power_switch
 from tests.machines import shop
-from tests.machines.cases import MAINLY_BUILT_IN
+from tests.machines.cases import LAYERS
 from tests.machines.cluster import SYSTEMCTL, TIMEOUT_S, Cluster
 from tests.machines.shop import ACTIVE, STANDBY
 
@@ -168,7 +168,7 @@ def play(cluster: Cluster, case: Round) -> None:
     await_well(cluster)
 
 
-@pytest.mark.parametrize("layer", MAINLY_BUILT_IN)
+@pytest.mark.parametrize("layer", LAYERS)
 def test_each_first_fault_is_named_until_its_repair(layer):
     with shop.running(layer) as cluster:
         cluster.witness.hanging.add("queue")

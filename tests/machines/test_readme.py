@@ -3,8 +3,6 @@
 
 import urllib.request
 
-import pytest
-
 from tests.documents import REPOSITORY, blocks
 from tests.lab.hosts import wait_until
 from tests.lab.machines import power_switch
@@ -26,7 +24,6 @@ def await_page(cluster, but_not_from=""):
     return wait_until(lambda: (name := page(cluster)) != but_not_from and name, TIMEOUT_S, 0.1, "the page")
 
 
-@pytest.mark.release  # The gate reboots and crashes the node of an address in test_proxy.py.
 def test_the_page_survives_a_reboot_and_a_power_cut():
     (example,) = (block.text for block in blocks(REPOSITORY / "README.md") if block.kind == "yaml")
     assert f"ip: {power_switch.ADDRESS}," in example

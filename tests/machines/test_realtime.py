@@ -11,7 +11,6 @@ from tests.machines.cluster import TIMEOUT_S, booted, image_for
 WARNING = "no-realtime:n2"
 
 
-@pytest.mark.release  # The gate has the cause in tests/unit/apphbd/test_realtime.py, and no warning on healthy nodes.
 @pytest.mark.skipif(bool(why_no_realtime_groups()), reason=why_no_realtime_groups())
 @pytest.mark.parametrize("layer", LAYERS)
 def test_every_status_names_the_cause_until_the_group_has_a_budget(layer):

@@ -59,6 +59,7 @@ def assert_a_roll_excludes_others_until_it_is_killed(cluster):
     cluster.run("n2", "ha cluster roll --abandon")  # which needs the lock too
 
 
+@pytest.mark.gate
 def test_two_nodes_reboot_after_a_failed_command_and_the_primary_comes_last():
     """The roll is typed on the replica's node, so n2 takes it over, and hands it back for its own reboot."""
     with serving("heartbeat", count=2) as cluster:
@@ -86,7 +87,6 @@ def test_two_nodes_reboot_after_a_failed_command_and_the_primary_comes_last():
         assert_gaps_are_moves(cluster, client)
 
 
-@pytest.mark.release  # The gate has the test above.
 @pytest.mark.parametrize("layer", LAYERS)
 def test_three_nodes_reboot_and_a_failed_command_stops_the_roll(layer):
     with serving(layer) as cluster:
@@ -113,7 +113,6 @@ def test_three_nodes_reboot_and_a_failed_command_stops_the_roll(layer):
         assert_gaps_are_moves(cluster, client)
 
 
-@pytest.mark.release  # The earlier release runs this roll. The gate installs and reloads in test_upgrades.py.
 def test_the_package_is_upgraded_in_place():
     install = "apt-get install --yes /root/heartbeat-ha.deb"
     with serving("heartbeat", image_for("heartbeat", images.LAST_RELEASE), count=2) as cluster:
@@ -127,7 +126,6 @@ def test_the_package_is_upgraded_in_place():
         assert [each["release"] for each in status["nodes"]] == [ha.__version__] * 2 and status["problems"] == []
 
 
-@pytest.mark.release  # The gate has the records in tests/unit/roll, and both releases in test_upgrades.py.
 def test_a_roll_is_continued_by_the_last_release_and_the_other_way_round():
     roll = "ha cluster roll --in-place -- 'test -e /lab/fixed-$(hostname -s)'"
     with serving("heartbeat", image_for("heartbeat", images.LAST_RELEASE), count=2) as cluster:

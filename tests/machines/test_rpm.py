@@ -129,7 +129,6 @@ def test_installed_upgraded_and_removed_beside_pacemaker():
 
 
 @needs_rpm
-@pytest.mark.release  # The gate's rpm has the deb's environment and no site, and its hosts start no firewalld.
 def test_the_source_rpm_builds_without_a_network():
     whole = rpms.package_from_source(release=2)
     lint(*whole.parent.glob("*.rpm"))

@@ -11,6 +11,8 @@ import json
 import subprocess
 import time
 
+import pytest
+
 from tests.lab.hosts import wait_until
 from tests.lab.machines import images
 from tests.lab.machines.watchdogs import watchdogs
@@ -88,6 +90,7 @@ def await_lost_disks(cluster, asked, lost):
     wait_until(are_reported, TIMEOUT_S, every=1, what=f"the loss of the disk on {lost} alone")
 
 
+@pytest.mark.gate
 def test_a_pair_outlives_its_disk_and_a_fencing_waits_for_the_reset():
     with (
         booted(images.with_product(images.pacemaker()), count=2) as cluster,

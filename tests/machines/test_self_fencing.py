@@ -150,6 +150,7 @@ def check_that_only_a_mute_node_is_reset(cluster, devices):
     assert [machine.boots for machine in cluster.machines] == [1, 1, 1]
 
 
+@pytest.mark.gate("heartbeat")
 @pytest.mark.parametrize("layer", LAYERS)
 def test_a_mute_node_is_reset_and_no_healthy_one(layer):
     with fencing_itself(layer) as (cluster, devices):
@@ -157,7 +158,6 @@ def test_a_mute_node_is_reset_and_no_healthy_one(layer):
         check_that_only_a_mute_node_is_reset(cluster, devices)
 
 
-@pytest.mark.release  # The gate has the test above, and upgrades a cluster that has a fence device.
 @pytest.mark.parametrize("layer", LAYERS)
 def test_an_upgrade_resets_no_node(layer):
     deadtime_s, _ = TIMES_S[layer]

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """`ha cluster self-test` on two empty machines, as in docs/howto/self-test.md.
 
-A whole run takes 100 s of processor time, so the gate has only one, and the runs that end before the cluster exists.
 tests/unit/admin/test_self_test.py has SELinux and FIPS mode, which the lab lacks.
 """
 
@@ -72,7 +71,6 @@ def test_a_pair_is_fenced_and_emptied_and_a_node_without_priority_fails():
         assert "10 passed, 1 failed, 2 not checked" in output and output.endswith("exit 1\n")
 
 
-@pytest.mark.release  # See above.
 def test_a_pair_passes_on_corosync():
     with booted(image_for("corosync"), 2) as cluster:
         if cluster["n1"].run("systemd-run --wait -p Delegate=yes chrt 1 true", check=False).returncode:
@@ -106,7 +104,6 @@ def test_a_closed_port_fails_before_anything_is_started():
         assert "\n" not in checks["firewall"]["detail"]
 
 
-@pytest.mark.release  # See above.
 def test_after_a_killed_run_a_wrong_password_fails_and_fences_nobody():
     with booted(image_for("heartbeat"), 2) as cluster:
         prepare(cluster, password="wrong-passphrase")
@@ -128,7 +125,6 @@ def test_after_a_killed_run_a_wrong_password_fails_and_fences_nobody():
         assert state(cluster) == before
 
 
-@pytest.mark.release  # See above.
 def test_a_machine_that_stays_off_fails_and_is_emptied_by_the_next_run():
     with booted(image_for("heartbeat"), 2) as cluster:
         prepare(cluster)

@@ -54,7 +54,6 @@ def test_a_grant_does_not_survive_a_power_cut(shared):
             cluster.run("n1", "crm_ticket --ticket main --cleanup --force && ha web token revoke watcher")
 
 
-@pytest.mark.release  # The gate has the test above, and a ticket in the upgrade of test_upgrades.py.
 def test_a_grant_survives_the_upgrade_and_not_a_power_cut():
     with running("heartbeat", image_for("heartbeat", images.LAST_RELEASE), count=2) as cluster:
         make_a_site(cluster)
@@ -67,7 +66,6 @@ def test_a_grant_survives_the_upgrade_and_not_a_power_cut():
         check_that_a_power_cut_ends_the_grant(cluster)
 
 
-@pytest.mark.release  # In the gate, a ticket survives one node's reboot in test_upgrades.py.
 def test_a_ticket_survives_a_rolling_reboot_and_is_revoked_without_quorum():
     with running("corosync") as cluster:
         make_a_site(cluster)

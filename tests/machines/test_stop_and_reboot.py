@@ -8,7 +8,7 @@ import pytest
 
 from tests.lab.machines import images
 from tests.machines import services
-from tests.machines.cases import LAYERS, MAINLY_BUILT_IN
+from tests.machines.cases import LAYERS
 
 LATE_IN_THE_BOOT = "[Unit]\nAfter=multi-user.target\n"
 """Common in units that administrators write. It must not form a cycle with the ordering before the node's unit."""
@@ -39,7 +39,8 @@ def crmd_pids(cluster, names):
     return cluster.run_on_all("pgrep -f '^ha-crmd'", names)
 
 
-@pytest.mark.parametrize("layer", MAINLY_BUILT_IN)
+@pytest.mark.gate("heartbeat")
+@pytest.mark.parametrize("layer", LAYERS)
 def test_a_node_stops_and_finds_a_service_that_was_started_by_hand(shared, layer):
     with shared as cluster:
         node = cluster.group_node()
@@ -77,19 +78,20 @@ def moving_the_group(cluster):
     assert cluster.group_node() != node
 
 
-@pytest.mark.release  # In the gate, a node stops and starts, and corosync restarts it.
 @pytest.mark.parametrize("layer", LAYERS)
 def test_a_node_restarts(shared, layer):
     with shared as cluster, moving_the_group(cluster) as node:
         cluster.run(node, "systemctl restart heartbeat")
 
 
+@pytest.mark.gate
 @pytest.mark.parametrize("layer", LAYERS)
 def test_a_node_reboots(shared, layer):
     with shared as cluster, moving_the_group(cluster) as node:
         cluster[node].reboot()
 
 
+@pytest.mark.gate("heartbeat")
 @pytest.mark.parametrize("layer", LAYERS)
 def test_a_node_crashes(shared, layer):
     with shared as cluster:
@@ -101,10 +103,9 @@ def test_a_node_crashes(shared, layer):
 
 @pytest.mark.parametrize(
     "command",
-    # The gate has the upgrade, which also restarts corosync.
     [
         pytest.param(UPGRADE_COROSYNC, id="upgrade"),
-        pytest.param("systemctl restart corosync", id="restart", marks=pytest.mark.release),
+        pytest.param("systemctl restart corosync", id="restart"),
     ],
 )
 @pytest.mark.cluster("corosync")
@@ -115,7 +116,6 @@ def test_corosync_restarts(shared, command):
         assert cluster.run(node, "pidof corosync") != before
 
 
-@pytest.mark.release  # A rare coincidence. The gate stops and starts units in every other test.
 def test_a_unit_stops_and_starts_while_systemd_executes_itself_again(shared):
     drop_in, generator = "/etc/systemd/system/shop.service.d/slow.conf", "/etc/systemd/system-generators/slow"
     with shared as cluster:
@@ -132,7 +132,6 @@ def test_a_unit_stops_and_starts_while_systemd_executes_itself_again(shared):
         cluster.run(node, f"rm {drop_in} {generator} && systemctl daemon-reload")
 
 
-@pytest.mark.release  # The gate reloads one node above, and all of them in an upgrade.
 @pytest.mark.parametrize("layer", LAYERS)
 def test_all_nodes_reload(shared, layer):
     with shared as cluster:
@@ -151,7 +150,6 @@ def stop_and_start(cluster, stop, start):
         start()
 
 
-@pytest.mark.release  # In the gate, `ha cluster` stops and starts all nodes, and all nodes reboot.
 @pytest.mark.parametrize("layer", LAYERS)
 def test_all_nodes_stop_and_start(shared, layer):
     with shared as cluster:
@@ -162,7 +160,8 @@ def test_all_nodes_stop_and_start(shared, layer):
         )
 
 
-@pytest.mark.parametrize("layer", MAINLY_BUILT_IN)
+@pytest.mark.gate("heartbeat")
+@pytest.mark.parametrize("layer", LAYERS)
 def test_one_command_stops_and_starts_all_nodes(shared, layer):
     with shared as cluster:
         not_the_dc = max(set(cluster.nodes) - {cluster.status("n1")["dc"]})
@@ -173,7 +172,7 @@ def test_one_command_stops_and_starts_all_nodes(shared, layer):
         )
 
 
-@pytest.mark.parametrize("layer", MAINLY_BUILT_IN)
+@pytest.mark.parametrize("layer", LAYERS)
 def test_that_command_finishes_a_stop_that_was_interrupted_before_the_last_node(shared, layer):
     def stop():
         output = cluster.run("n1", f"! /usr/lib/ha/bin/python -c '{INTERRUPTED_BEFORE_OWN_STOP}' cluster stop --all")
@@ -185,14 +184,13 @@ def test_that_command_finishes_a_stop_that_was_interrupted_before_the_last_node(
         assert "standby" not in cluster.run("n1", "ha status")
 
 
-@pytest.mark.release  # In the gate, `ha cluster` stops and starts all nodes, and all nodes reboot.
 @pytest.mark.parametrize("layer", LAYERS)
 def test_all_nodes_restart(shared, layer):
     with shared as cluster, cluster.disturbing(*cluster.nodes):
         cluster.run_on_all("systemctl restart heartbeat")
 
 
-@pytest.mark.parametrize("layer", MAINLY_BUILT_IN)
+@pytest.mark.parametrize("layer", LAYERS)
 def test_all_nodes_reboot(shared, layer):
     drop_in = "/etc/systemd/system/database.service.d/late.conf"
     with shared as cluster, ThreadPoolExecutor() as pool:

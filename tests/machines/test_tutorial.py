@@ -19,7 +19,7 @@ from tests.documents import REPOSITORY, blocks, rewrite
 from tests.lab.hosts import wait_until
 from tests.lab.machines import images, power_switch, ubuntu
 from tests.machines import services
-from tests.machines.cases import MAINLY_BUILT_IN
+from tests.machines.cases import LAYERS
 from tests.machines.cluster import TIMEOUT_S, booted, deliver_package
 from tests.machines.reader import DEBIAN_12, true_output, with_logrotate
 from tests.real.support.false_alarms import assert_no_false_alarm
@@ -102,8 +102,8 @@ CHANGES = {
 }
 
 
-# The gate checks Ubuntu's names in test_package.py.
-@pytest.mark.parametrize("variant", [*MAINLY_BUILT_IN, pytest.param("ubuntu", marks=pytest.mark.release)])
+@pytest.mark.gate("heartbeat")
+@pytest.mark.parametrize("variant", [*LAYERS, "ubuntu"])
 def test_from_the_package_to_a_failover(variant):
     outdated, served = [], []
     with booted(IMAGES[variant](), 4) as cluster:

@@ -43,6 +43,7 @@ def events_since(cluster, count):
     return [(each.host, each.action, each.resource) for each in cluster.machines.events()[count:]]
 
 
+@pytest.mark.gate
 @pytest.mark.parametrize("layer", LAYERS)
 @pytest.mark.cluster(nodes=2)
 def test_the_survivor_keeps_and_restarts_its_services_while_it_cannot_fence(shared, layer):
@@ -108,6 +109,7 @@ def split_with_working_fencing(cluster, dc, other):
     cluster[other].await_boot(after=boots)
 
 
+@pytest.mark.gate
 @pytest.mark.cluster(nodes=2)
 def test_in_a_split_the_dc_fences_its_peer_and_takes_over(shared):
     with shared as cluster:
@@ -132,7 +134,6 @@ def split_with_failing_fencing(cluster):
     cluster.switch.has_power = True
 
 
-@pytest.mark.release
 @pytest.mark.parametrize("layer", LAYERS)
 def test_a_pair_with_the_last_release_survives_splits_and_the_loss_of_its_dc(layer):
     """The node of the last release is the DC whenever it is a member. The witness checks that nothing ran twice."""

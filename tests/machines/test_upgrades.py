@@ -13,7 +13,7 @@ from tests.documents import REPOSITORY, blocks_below, is_shown_by
 from tests.lab.hosts import wait_until
 from tests.lab.machines import images
 from tests.lab.machines.images import LAST_RELEASE
-from tests.machines.cases import MAINLY_BUILT_IN
+from tests.machines.cases import LAYERS
 from tests.machines.cluster import INSTALL, TIMEOUT_S, deliver_package, image_for, running
 from tests.machines.services import CLONED, GROUP
 from tests.machines.test_sites import make_a_site
@@ -68,7 +68,8 @@ def go_back(cluster):
     cluster.check_services()
 
 
-@pytest.mark.parametrize("layer", MAINLY_BUILT_IN)
+@pytest.mark.gate("heartbeat")
+@pytest.mark.parametrize("layer", LAYERS)
 def test_from_the_package(layer):
     with running(layer, image_for(layer, LAST_RELEASE), count=2) as cluster:
         assert LAST_RELEASE in cluster.run("n1", "ha --version")
@@ -119,7 +120,6 @@ def reboot_and_change_to_the_package(cluster):
     cluster.check_services()
 
 
-@pytest.mark.release
 def test_from_source():
     with running("heartbeat", images.with_source(images.last_release_from_source()), count=2) as cluster:
         assert LAST_RELEASE in cluster.run("n1", "ha --version")

@@ -20,8 +20,6 @@ from tests.sim.test_node_reports import NODES, cluster_with
 
 pytestmark = pytest.mark.heavy_repeats
 
-REPEAT = pytest.mark.release
-"""Simulated minutes are expensive. The gate has one case of each rule, on the built-in cluster layer."""
 START_S = 2
 SETTINGS = Settings(dict.fromkeys(NODES, 1), Timing())
 HOME = "location home web 100: n2"
@@ -90,7 +88,7 @@ def test_the_pauses_grow_to_their_limit_and_end_when_the_check_passes():
 
 
 @pytest.mark.heavy
-@pytest.mark.parametrize("layer", ["heartbeat", pytest.param("corosync", marks=REPEAT)])
+@pytest.mark.parametrize("layer", ["heartbeat", "corosync"])
 def test_every_node_is_tried_before_a_pause_and_after_it(layer):
     outage = Outage([web(), HOME], layer=layer).run(30)
     assert outage.tried()[0] == "n2" and sorted(outage.tried()[:3]) == sorted(outage.tried()[3:]) == NODES
@@ -140,9 +138,7 @@ def test_a_lift_that_attrd_has_not_received_is_repeated_by_the_next_dc():
 @pytest.mark.heavy
 @pytest.mark.parametrize("lines", [
     [web("migration-threshold=1")], [web("migration-threshold=3"), "property start-failure-is-fatal=false"],
-    *(pytest.param([line], marks=REPEAT) for line in (
-        web("migration-threshold=2"), web("failure-timeout=1h"), web(start="on-fail=restart"),
-    )),
+    [web("migration-threshold=2")], [web("failure-timeout=1h")], [web(start="on-fail=restart")],
 ])  # fmt: skip
 def test_other_settings_do_not_prevent_the_recovery(lines):
     outage = Outage([*lines, *ONLY_N2]).run(12)
@@ -197,9 +193,7 @@ def test_no_ban_is_lifted_while_the_operator_holds_the_resource(pause, resume):
 
 
 @pytest.mark.heavy
-@pytest.mark.parametrize(
-    "binding", ["group g db web last", pytest.param("colocation c INFINITY: web db", marks=REPEAT)]
-)
+@pytest.mark.parametrize("binding", ["group g db web last", "colocation c INFINITY: web db"])
 def test_a_resource_that_has_to_follow_stays_on_the_node_that_served_last(binding):
     lines = [web(), *(f"primitive {name} ocf:heartbeat:Dummy" for name in ("db", "last")), binding]
     outage = Outage([*lines, "rsc_defaults resource-stickiness=100"])
@@ -213,7 +207,7 @@ def test_a_resource_that_has_to_follow_stays_on_the_node_that_served_last(bindin
 @pytest.mark.heavy
 @pytest.mark.parametrize("clone", [
     "clone c web meta promotable=true notify=true",
-    *(pytest.param(line, marks=REPEAT) for line in ("clone c web", "clone c web meta globally-unique=true")),
+    "clone c web", "clone c web meta globally-unique=true",
 ])  # fmt: skip
 def test_each_instance_of_a_clone_returns(clone):
     def running():

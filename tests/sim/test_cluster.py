@@ -21,7 +21,6 @@ from ha.sim.replay import replay
 from ha.sim.stack import build_recorded, make_world, swarm_configuration
 from ha.sim.swarm import Swarm
 from ha.sim.world import Watcher
-from tests.marking import marked
 from tests.sim.recorded import Recorder
 
 NODES = ["n1", "n2", "n3"]
@@ -64,8 +63,7 @@ def test_equal_seeds_give_equal_runs_under_any_hash_seed() -> None:
 @pytest.mark.heavy
 @pytest.mark.parametrize("node", ["n1", "n2"], ids=["on the DC", "where the service is to run"])
 @pytest.mark.parametrize("worker", WORKERS)
-# The gate crashes each worker of both nodes at three of these points.
-@pytest.mark.parametrize("effects", marked(pytest.mark.release, [0, 1, 2, 3, 5, 8, 13, 21], but=[1, 5, 13]))
+@pytest.mark.parametrize("effects", [0, 1, 2, 3, 5, 8, 13, 21])
 def test_a_crash_between_any_two_effects_while_a_service_starts(node: str, worker: str, effects: int) -> None:
     """Whichever worker dies, the service starts exactly once and the cluster converges, with all checkers on."""
     world = make_world(NODES, {}, 3)
@@ -82,8 +80,7 @@ def test_a_crash_between_any_two_effects_while_a_service_starts(node: str, worke
 @pytest.mark.heavy
 @pytest.mark.parametrize("node", ["n1", "n3"], ids=["on the DC", "on another"])
 @pytest.mark.parametrize("worker", WORKERS)
-# The gate crashes each worker of both nodes at two of these points.
-@pytest.mark.parametrize("effects", marked(pytest.mark.release, [0, 1, 2, 4, 8, 16, 32], but=[2, 16]))
+@pytest.mark.parametrize("effects", [0, 1, 2, 4, 8, 16, 32])
 def test_a_crash_between_any_two_effects_of_a_failover(node: str, worker: str, effects: int) -> None:
     """n2 loses power; while its service is recovered a worker of a survivor dies. The service runs again, once."""
     world = make_world(NODES, {}, 3)

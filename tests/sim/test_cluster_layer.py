@@ -77,8 +77,7 @@ def test_equal_seeds_give_equal_runs_under_any_hash_seed() -> None:
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("worker", ["heartbeat", "ccm"])
-# The gate crashes both workers at every fourth of these points.
-@pytest.mark.parametrize("effects", marked(pytest.mark.release, range(0, 60, 2), but=range(2, 60, 8)))
+@pytest.mark.parametrize("effects", range(0, 60, 2))
 def test_a_crash_between_any_two_effects_of_a_join(worker: str, effects: int) -> None:
     """A worker of n2 crashes after a given number of effects while n3 joins. All three still end in one view."""
     world = make_cluster_layer(NODES, {}, 5)
@@ -173,7 +172,7 @@ def test_a_heavy_node_outweighs_two_light_ones() -> None:
 
 
 @pytest.mark.heavy
-@pytest.mark.parametrize("seed", marked(pytest.mark.release, range(1, 7), but=[1, 2]))  # the gate has two seeds
+@pytest.mark.parametrize("seed", range(1, 7))
 def test_any_link_failures_in_a_large_cluster_end_in_agreed_views_and_no_traffic(seed: int) -> None:
     """In a cluster this large, only some nodes forward a report, and changes are reviewed in batches."""
     names = [f"n{number}" for number in range(1, 12)]

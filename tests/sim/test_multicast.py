@@ -18,7 +18,6 @@ from ha.sim.programs import Program
 from ha.sim.stack import make_world
 from ha.sim.workers import Wrap
 from ha.sim.world import Watcher
-from tests.marking import marked
 
 NODES = ["n1", "n2", "n3", "n4"]
 
@@ -135,7 +134,7 @@ def test_streams_of_ccms_that_are_long_gone_are_forgotten(monkeypatch: pytest.Mo
 
 
 @pytest.mark.heavy
-@pytest.mark.parametrize("seed", marked(pytest.mark.release, range(1, 13), but=range(1, 5)))  # the gate has four seeds
+@pytest.mark.parametrize("seed", range(1, 13))
 def test_all_nodes_multicast_while_links_and_workers_fail(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     if seed % 2:
         monkeypatch.setattr(review, "NODES_PER_REVIEW_MS", 1)  # changes are batched, as in a large cluster

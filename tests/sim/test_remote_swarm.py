@@ -51,7 +51,7 @@ def run(number, bug=None):
     return RemoteSwarm(REMOTE_SEEDS + number, partial(make_world, wrap=wrap), swarm_configuration).run()
 
 
-@pytest.mark.release  # the gate has four seeds of this kind in test_swarm.FOUND
+@pytest.mark.release
 @pytest.mark.parametrize("number", range(6))
 def test_a_seed_passes(number):
     assert run(number).failure == ""

@@ -17,7 +17,6 @@ from ha.sim.plan import GIVING_UP_SEEDS, LONG_PARTITION_SEEDS, PAIR_SEEDS, plan
 from ha.sim.scenario import Scenario, ScenarioError
 from ha.sim.stack import make_world, swarm_configuration
 from ha.sim.swarm import Swarm
-from tests.marking import marked
 
 pytestmark = pytest.mark.heavy
 
@@ -25,8 +24,7 @@ SCENARIOS = Path(__file__).parents[1] / "scenarios"
 SEEDS = (*range(1, 18), GIVING_UP_SEEDS, GIVING_UP_SEEDS + 1, LONG_PARTITION_SEEDS, PAIR_SEEDS + 17)
 
 
-# The gate has three plain seeds and the later kinds, and four more seeds in test_the_swarm_finds_the_planted_bug.
-@pytest.mark.parametrize("seed", marked(pytest.mark.release, SEEDS, but=(3, 8, 12, *SEEDS[-4:])))
+@pytest.mark.parametrize("seed", SEEDS)
 def test_the_swarm_is_green(seed):
     result = run_seed(seed, "corosync")
     assert result.ok, "\n".join([result.failure, *result.trace[-60:]])

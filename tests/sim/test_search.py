@@ -38,7 +38,7 @@ def test_a_sample_of_each_case_passes(sim, case: str) -> None:
     run_search(sim, "--cases", case, "--every", "80")
 
 
-@pytest.mark.release  # the gate has a sample of each case
+@pytest.mark.release
 @pytest.mark.parametrize("layer", ["heartbeat", "corosync"])
 @pytest.mark.parametrize("case", CASES)
 def test_the_whole_search_passes(sim, case: str, layer: str) -> None:

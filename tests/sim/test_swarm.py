@@ -131,12 +131,13 @@ def test_the_first_seeds_of_each_other_kind_pass(first: int) -> None:
     run_swarm(first, 2)
 
 
-@pytest.mark.release  # the gate has seeds of each kind: those in FOUND, or else the first two
+@pytest.mark.release
 @pytest.mark.parametrize("first", [1, *LATER_KINDS])
 def test_the_swarm_is_green(first: int) -> None:
     run_swarm(first, SEEDS // 2 if first == 1 else SEEDS // 6)
 
 
+@pytest.mark.gate
 @pytest.mark.heavy
 @pytest.mark.parametrize("seed", FOUND)
 def test_seeds_that_found_bugs(seed: int) -> None:

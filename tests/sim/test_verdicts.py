@@ -189,9 +189,9 @@ def test_a_copy_refutes_a_false_alarm():
 
 
 @pytest.mark.heavy
-@pytest.mark.parametrize("seed", [2, *(pytest.param(each, marks=pytest.mark.release) for each in range(3, 40))])
+@pytest.mark.parametrize("seed", range(2, 40))
 def test_the_swarm_with_copies(seed):
-    """The gate has one seed. `make sim` tests readiness in all."""
+    """`make sim` tests readiness in all seeds."""
     assert run_seed(seed, with_copies=True).failure == ""
 
 

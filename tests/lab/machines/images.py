@@ -1,17 +1,20 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The images that machines boot from, and the product's packages, which are built in an image too.
 
-`python -m tests.lab.machines.images` builds those that the gate needs. A test builds any other on first use.
+`python -m tests.lab.machines.images` builds those that the gate needs, and with `--release` most of the others.
+A test builds a missing one on first use.
 """
 
 from __future__ import annotations
 
+import argparse
 import functools
 import io
 import os
 import shutil
 import subprocess
 import tarfile
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -271,41 +274,56 @@ dpkg-deb --fsys-tarfile sudo_*.deb >/lab/sudo.tar"""
     return debian(version).extended(f"sudo{version}", script).results / "sudo.tar"
 
 
-def build_all() -> None:
-    """Fill the cache with the images that the gate boots. The slowest layers are built side by side."""
-    from tests.lab.machines import rpms, used_postgresql  # which import this module
+def builds_of_the_gate() -> list[Callable[[], object]]:
+    """Return a function for each image that the gate needs. The slowest come first."""
+    from tests.lab.machines import used_postgresql  # which imports this module
 
-    builds = [
+    return [
         lambda: with_product(debian()),
         beside_pacemaker_3,
         lambda: with_product(debian(), LAST_RELEASE),
         lambda: with_product(pacemaker()),
-        lambda: with_source(last_release_from_source()),
-        lambda: with_packages(debian(), "lintian"),
         lambda: with_packages(debian(), "logrotate"),
-        lambda: [with_package_lists(version) for version in CODE_NAMES],
-        lambda: with_packages(debian(), "ansible-core", "python3-apt"),
-        lambda: with_product(with_packages(debian(), "msmtp-mta")),
         lambda: with_product(corosync()),
-        lambda: with_product(with_packages(corosync(), "nftables")),
-        lambda: with_product(quorum_device()),
-        lambda: with_product(pacemaker_remote()),
         lambda: with_product(postgresql()),
         used_postgresql.history,
         lambda: with_product(mariadb()),
-        lambda: with_product(fips_provider()),
-        lambda: [rpms.package(release) for release in (1, 2)],
-        ntfy,
         sudo,
         lambda: sudo("13"),
     ]
+
+
+def builds_of_the_release_check() -> list[Callable[[], object]]:
+    """Return the same for the further images that would take longest while tests run beside them."""
+    from tests.lab.machines import rpms  # which imports this module
+
+    return [
+        lambda: with_source(last_release_from_source()),
+        lambda: with_packages(debian(), "lintian"),
+        lambda: [with_package_lists(version) for version in CODE_NAMES],
+        lambda: with_packages(debian(), "ansible-core", "python3-apt"),
+        lambda: with_product(with_packages(debian(), "msmtp-mta")),
+        lambda: with_product(with_packages(corosync(), "nftables")),
+        lambda: with_product(quorum_device()),
+        lambda: with_product(pacemaker_remote()),
+        lambda: with_product(fips_provider()),
+        lambda: [rpms.package(release) for release in (1, 2)],
+        ntfy,
+    ]
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser("python -m tests.lab.machines.images", description="Fill the cache of images.")
+    parser.add_argument("--release", action="store_true", help="also build the images of the release check")
+    arguments = parser.parse_args()
+    if reason := why_not():
+        print(f"lab: no image is built: {reason}")
+        return
+    builds = builds_of_the_gate() + (builds_of_the_release_check() if arguments.release else [])
     with ThreadPoolExecutor(3) as pool:
         for build in [pool.submit(each) for each in builds]:
             build.result()
 
 
 if __name__ == "__main__":
-    if reason := why_not():
-        print(f"lab: no image is built: {reason}")
-    else:
-        build_all()
+    main()

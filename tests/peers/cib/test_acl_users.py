@@ -9,8 +9,12 @@ import os
 import subprocess
 from pathlib import Path
 
+import pytest
+
 from tests.real.support.real_root import run_on_real_root
 from tests.real.support.waiting import wait_for
+
+pytestmark = pytest.mark.gate
 
 HIDDEN = ("payroll", "Tr0ub4dor", "vault-7")
 """A resource's name, its password, and a parameter that is not secret but hidden."""

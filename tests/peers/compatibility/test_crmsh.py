@@ -309,7 +309,6 @@ def test_crmsh_configures_a_cluster_and_tries_changes(crm: Crm) -> None:
     a_node_is_fenced(crm)
 
 
-@pytest.mark.release  # The gate has the test above, and a move and `node online` in tests/machines/test_clients.py.
 @pytest.mark.parametrize("crm", PLACES, indirect=True)
 def test_crmsh_configures_and_operates_a_cluster(crm: Crm) -> None:
     for chapter in LIFE:

@@ -17,8 +17,6 @@ from tests.unit.cli.contract import CIB, SEQUENCES
 PACEMAKER = Path("/usr/sbin")
 OURS = Path(sys.executable).parent
 TOOLS = ("crm_rule", "crm_ticket", "crm_shadow", "iso8601", "crm_error", "crm_failcount", "crm_master")
-LONG = ("crm_ticket", "crm_shadow")
-"""The sequences for the release check. In the gate, unit/cli/test_contract.py expects the same answers of our tools."""
 
 pytestmark = pytest.mark.skipif(
     not all((PACEMAKER / tool).exists() for tool in TOOLS), reason="Pacemaker's tools are not installed here"
@@ -43,9 +41,7 @@ def answers(tools: Path, command: str, directory: Path) -> tuple[int, str]:
     return done.returncode, done.stdout
 
 
-@pytest.mark.parametrize(
-    "name", [pytest.param(name, marks=pytest.mark.release if name in LONG else ()) for name in SEQUENCES]
-)
+@pytest.mark.parametrize("name", SEQUENCES)
 def test_output_matches_pacemakers_tools(name: str, tmp_path: Path) -> None:
     skip_unless_recorded_from()
     for tools in ("theirs", "ours"):

@@ -240,7 +240,6 @@ RARER = (
 """Less common commands, each with a condition that the configuration must meet afterwards."""
 
 
-@pytest.mark.release  # The gate has the everyday commands, which call the same tools.
 @pytest.mark.parametrize("pcs", PLACES, indirect=True)
 def test_less_common_commands_change_the_configuration(pcs: Pcs) -> None:
     pcs("property set no-quorum-policy=stop")
@@ -281,6 +280,7 @@ LIFE = (
 """Steps that run in order on one cluster. Each depends on the results of the earlier ones."""
 
 
+@pytest.mark.gate("lab")
 @pytest.mark.parametrize("pcs", [LAB], indirect=True)
 def test_pcs_configures_a_cluster_and_pushes_changes(pcs: Pcs) -> None:
     a_cluster_is_configured(pcs)
@@ -290,7 +290,6 @@ def test_pcs_configures_a_cluster_and_pushes_changes(pcs: Pcs) -> None:
     fence_devices_are_made_and_levelled(pcs)
 
 
-@pytest.mark.release  # The gate has the test above, and standby and deletion in tests/machines/test_clients.py.
 @pytest.mark.parametrize("pcs", PLACES, indirect=True)
 def test_pcs_configures_and_operates_a_cluster(pcs: Pcs) -> None:
     for chapter in LIFE:

@@ -35,7 +35,7 @@ from tests.lab.hosts import Lab
 from tests.real.support.corosync_host import NEEDS_COROSYNC, Client, signal_all
 from tests.real.support.waiting import wait_for
 
-pytestmark = NEEDS_COROSYNC
+pytestmark = [pytest.mark.gate, NEEDS_COROSYNC]
 
 CONF = "/etc/corosync/corosync.conf"
 CHECK = """

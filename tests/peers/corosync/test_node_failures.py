@@ -181,7 +181,6 @@ def with_device():
         yield cluster
 
 
-@pytest.mark.release  # The gate cuts a host's power in commands/test_on_corosync.py.
 @pytest.mark.parametrize("victim", ["dc", "other"])
 def test_the_resource_of_a_host_that_loses_power_fails_over(three_nodes, victim):
     with three_nodes.scenario(fencing=True) as cluster:
@@ -201,10 +200,7 @@ def test_acknowledged_writes_survive_a_power_loss_of_all_hosts(three_nodes):
             host.power_off()
 
 
-# The gate fences a partitioned DC in the tests of two nodes.
-@pytest.mark.parametrize(
-    "fencing", [pytest.param(True, marks=pytest.mark.release), False], ids=["fencing", "no-fencing"]
-)
+@pytest.mark.parametrize("fencing", [True, False], ids=["fencing", "no-fencing"])
 def test_the_majority_takes_over_from_a_partitioned_dc(three_nodes, fencing):
     with three_nodes.scenario(fencing=fencing) as cluster:
         home = cluster.move_to(cluster.stack.dc())
@@ -214,6 +210,7 @@ def test_the_majority_takes_over_from_a_partitioned_dc(three_nodes, fencing):
         assert cluster.powered_off() == ([home.name] if fencing else [])
 
 
+@pytest.mark.gate
 def test_of_two_nodes_only_the_one_that_has_fenced_the_other_continues():
     """With `two_node`, corosync gives quorum to both halves until the delayed fence ends one."""
     with running(2) as cluster, cluster.scenario(fencing=True):
@@ -234,11 +231,8 @@ def corosync_is_quorate_alone(host):
     return status[status.index("Nodes:") + 1] == "1" and status[status.index("Quorate:") + 1] == "Yes"
 
 
-# The gate has a partition of three nodes without fencing.
 @needs_qdevice
-@pytest.mark.parametrize(
-    "fencing", [True, pytest.param(False, marks=pytest.mark.release)], ids=["fencing", "no-fencing"]
-)
+@pytest.mark.parametrize("fencing", [True, False], ids=["fencing", "no-fencing"])
 def test_the_node_that_reaches_qnetd_takes_over_from_an_isolated_one(with_device, fencing):
     """The isolated node learns seconds after the other one that it has no quorum."""
     with with_device.scenario(fencing=fencing) as cluster:
@@ -249,7 +243,6 @@ def test_the_node_that_reaches_qnetd_takes_over_from_an_isolated_one(with_device
         assert cluster.powered_off() == ([home.name] if fencing else [])
 
 
-@pytest.mark.release  # The gate has this failover without the restart, and the restart on the simulated corosync.
 @needs_qdevice
 def test_the_survivor_takes_over_if_its_ccm_restarts_before_qnetd_has_decided(with_device):
     with with_device.scenario(fencing=True) as cluster:
@@ -292,7 +285,6 @@ def test_the_status_and_a_rehearsal_name_a_node_without_the_devices_vote(with_de
     assert "does not vote" not in n1.run("ha rehearse", check=False).stdout
 
 
-@pytest.mark.release  # The gate has the split in which one node reaches qnetd.
 @needs_qdevice
 @pytest.mark.parametrize("fencing", [True, False], ids=["fencing", "no-fencing"])
 def test_the_choice_of_qnetd_decides_a_split_in_which_both_nodes_reach_it(with_device, fencing):
@@ -306,7 +298,6 @@ def test_the_choice_of_qnetd_decides_a_split_in_which_both_nodes_reach_it(with_d
         assert cluster.powered_off() == (["n2"] if fencing else [])
 
 
-@pytest.mark.release  # The gate has a partitioned DC that returns.
 def test_a_thawed_dc_starts_nothing_and_loses_no_write(three_nodes):
     """After the thaw, its corosync claims quorum with all nodes for a while."""
     with three_nodes.scenario(fencing=False) as cluster:
@@ -322,7 +313,6 @@ def test_a_thawed_dc_starts_nothing_and_loses_no_write(three_nodes):
         assert cluster.lab.events(since) == []
 
 
-@pytest.mark.release  # The gate fences a partitioned DC.
 def test_the_resource_of_a_frozen_host_moves_only_after_its_fence(three_nodes):
     with three_nodes.scenario(fencing=True) as cluster:
         home = cluster.move_to(cluster.stack.dc())
@@ -331,7 +321,6 @@ def test_the_resource_of_a_frozen_host_moves_only_after_its_fence(three_nodes):
         assert cluster.powered_off() == [home.name]
 
 
-@pytest.mark.release  # The gate sends long messages in test_adapter.py.
 def test_a_cib_of_5_mb_reaches_all_members_and_a_host_that_returns(three_nodes):
     chance = random.Random(1)
     pairs = "".join(f'<nvpair id="p{i}" name="p{i}" value="{chance.randbytes(500).hex()}"/>' for i in range(5_000))

@@ -14,9 +14,8 @@ from tests.real.support.waiting import wait_for
 pytestmark = NEEDS_COROSYNC
 
 RESOURCE = "service"
-# The gate kills processes on the DC, which has all workers. test_adapter.py freezes corosync.
-PLACES = ("dc", pytest.param("other", marks=pytest.mark.release))
-SIGNALS = (signal.SIGKILL, pytest.param(signal.SIGSTOP, marks=pytest.mark.release))
+PLACES = ("dc", "other")
+SIGNALS = (signal.SIGKILL, signal.SIGSTOP)
 VIEW = '"name":"view-agreed"'
 # The engines come first. They run only on the DC, and another node may win the election after a restart of crmd.
 WORKERS = (
@@ -123,8 +122,7 @@ def test_corosync_shuts_down_after_the_node_has_stopped_and_no_node_is_fenced(cl
     assert [death for death in cluster.power.deaths if death[0] > since] == []
 
 
-# The gate kills corosync, and shuts it down cleanly in the test above.
-@pytest.mark.parametrize("number", [*SIGNALS, pytest.param(signal.SIGTERM, marks=pytest.mark.release)])
+@pytest.mark.parametrize("number", [*SIGNALS, signal.SIGTERM])
 @pytest.mark.parametrize("place", PLACES)
 def test_a_node_without_corosync_is_fenced_and_its_resource_fails_over(cluster, place, number):
     home = cluster.settle(place)
@@ -135,7 +133,6 @@ def test_a_node_without_corosync_is_fenced_and_its_resource_fails_over(cluster, 
     assert [name for at, name in cluster.power.deaths if at > since] == [home.name]
 
 
-@pytest.mark.release  # The gate kills corosync without restarting it.
 @pytest.mark.parametrize("place", ["dc", "other"])
 def test_a_restart_of_corosync_leaves_one_instance(cluster, place):
     home = cluster.settle(place)

@@ -133,7 +133,6 @@ def test_the_service_never_runs_at_both_sites(sites):
     assert "ticket main expired at" in b.run("ha status", check=False).stdout
 
 
-@pytest.mark.release  # The gate kills boothd with the option set.
 def test_without_the_option_a_dead_boothd_causes_split_brain_and_the_status_reports_it(sites):
     a, b = sites
     a.run("ha option set enforce-ticket-expiry=false")
@@ -143,7 +142,6 @@ def test_without_the_option_a_dead_boothd_causes_split_brain_and_the_status_repo
     assert "may run at another site too" in a.run("ha status", check=False).stdout
 
 
-@pytest.mark.release  # The gate has the renewals of a boothd that stays on its host.
 def test_moving_boothd_within_its_site_keeps_the_service_running(sites):
     a, _ = sites
     other = next(host for host in a.hosts if host is not a.booth_host())

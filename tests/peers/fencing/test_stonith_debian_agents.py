@@ -12,7 +12,6 @@ import pytest
 from tests.real.programs import fence_agents
 
 
-@pytest.mark.release  # It takes minutes. The gate has the agents that need no hardware.
 def test_every_agent_is_registered_and_tested(short_path: Path) -> None:
     names = fence_agents.agents()
     if len(names) < 10:

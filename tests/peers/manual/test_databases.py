@@ -13,20 +13,13 @@ from tests.real.support.false_alarms import assert_no_false_alarm
 from tests.real.support.lab_cluster import lab_running
 from tests.real.support.waiting import wait_for
 
-RELEASE_ONLY = ("pgsql", "paf")
-"""The examples of earlier releases. The gate has today's recipe in tests/machines/test_postgresql.py."""
-
 
 def _case(name: str, server: Server) -> object:
     reason = server.why_not()
-    marks = [pytest.mark.release] if name in RELEASE_ONLY else []
-    return pytest.param(server, id=name, marks=[*marks, pytest.mark.skipif(bool(reason), reason=reason)])
+    return pytest.param(server, id=name, marks=pytest.mark.skipif(bool(reason), reason=reason))
 
 
-# The gate has the loss of the primary's host.
-@pytest.mark.parametrize(
-    "names", [("power_off",), pytest.param(("kill_server", "power_off"), marks=pytest.mark.release)], ids="-".join
-)
+@pytest.mark.parametrize("names", [("power_off",), ("kill_server", "power_off")], ids="-".join)
 @pytest.mark.parametrize("server", [_case(name, server) for name, server in SERVERS.items()])
 def test_no_acknowledged_write_is_lost(server: Server, names: tuple[str, ...]) -> None:
     with replicated(server) as database:
@@ -37,7 +30,6 @@ def test_no_acknowledged_write_is_lost(server: Server, names: tuple[str, ...]) -
         assert database.judge_writes() > 0
 
 
-@pytest.mark.release  # It tests pgsqlms, and shows why the recipe has another agent.
 @pytest.mark.skipif(bool(SERVERS["paf"].why_not()), reason="needs root, PostgreSQL 15 and resource-agents-paf")
 def test_pgsqlms_loses_the_writes_of_a_replica_that_has_restarted() -> None:
     """Its election reads the received position, which a restart rounds down to the start of a WAL segment."""

@@ -90,7 +90,6 @@ def test_the_constraint_is_placed_after_a_slow_fencing(layer: str) -> None:
         assert mirrors.promotable_nodes() == [mirrors.primary] * 2
 
 
-@pytest.mark.release  # The gate has a fencing that is only slow.
 @pytest.mark.parametrize("resource", SUFFIXES)
 def test_the_constraint_is_placed_after_a_fencing_that_outlasts_the_handlers_timeout(resource: str) -> None:
     """The handlers run one at a time, because the patch of that for DRBD 9 rightly fails after another change."""
@@ -108,7 +107,6 @@ def test_the_constraint_is_placed_after_a_fencing_that_outlasts_the_handlers_tim
         assert mirrors.promotable_nodes() == [mirrors.primary]
 
 
-@pytest.mark.release  # The gate has a fencing that is only slow.
 @pytest.mark.parametrize("layer", LAYERS)
 def test_after_a_failed_fencing_the_constraint_needs_the_operators_confirmation(layer: str) -> None:
     with mirrored(layer) as mirrors:
@@ -124,7 +122,6 @@ def test_after_a_failed_fencing_the_constraint_needs_the_operators_confirmation(
         assert mirrors.promotable_nodes() == [mirrors.primary] * 2
 
 
-@pytest.mark.release  # The gate has a fencing that is only slow.
 def test_a_split_without_a_winner_leaves_no_constraint() -> None:
     with mirrored("heartbeat") as mirrors:
         pair = mirrors.pair
@@ -148,7 +145,6 @@ def test_the_constraint_lasts_while_only_the_connection_of_drbd_is_lost() -> Non
         assert mirrors.promotable_nodes() == []
 
 
-@pytest.mark.release  # The gate has a fencing that is only slow.
 def test_without_fencing_the_handlers_fail_until_the_operator_confirms() -> None:
     with mirrored("heartbeat") as mirrors:
         mirrors.pair.set_option("stonith-enabled", "false")

@@ -20,8 +20,7 @@ def follow(move: Move, section: str, on: str = "") -> None:
         move.await_page()  # or the next step may move it on before its server has started
 
 
-# The gate follows the same steps without auto_failback.
-@pytest.mark.parametrize("auto_failback", ["off", pytest.param("on", marks=pytest.mark.release)])
+@pytest.mark.parametrize("auto_failback", ["off", "on"])
 def test_nodes_migrate_one_at_a_time_and_back(auto_failback: str) -> None:
     with started_pair(auto_failback) as move:
         follow(move, "The steps")

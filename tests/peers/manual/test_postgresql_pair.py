@@ -19,10 +19,6 @@ from tests.real.support.false_alarms import assert_no_false_alarm
 from tests.real.support.lab_pair import LAYERS, TIMEOUT_S, Pair, running_pair
 from tests.real.support.waiting import wait_for
 
-# These are the examples of earlier releases. The gate has a pair whose fencing is slow or fails, and an agent's change
-# that waits for it, in test_drbd_handlers.py and tests/machines/test_two_nodes.py.
-pytestmark = pytest.mark.release
-
 MONITOR_TIMEOUT_S = 20
 FENCINGS = ("slow", "failed")
 

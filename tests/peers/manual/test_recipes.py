@@ -17,9 +17,6 @@ from tests.real.support.database_servers import SLOW_GALERA
 from tests.real.support.false_alarms import assert_no_false_alarm
 from tests.real.support.recipes import Reader, section
 
-# The gate sets up Apache, vsftpd and corosync on lab hosts, which need no image with these servers.
-pytestmark = pytest.mark.release
-
 PACKAGES = (
     "mariadb-server", "galera-4", "rsync", "lsof", "redis-server", "apache2", "vsftpd", "psmisc", "kmod",
 )  # fmt: skip

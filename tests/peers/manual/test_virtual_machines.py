@@ -12,8 +12,7 @@ from tests.real.programs.virtual_machines import MACHINES, PAGE, virtual_machine
 from tests.real.support.false_alarms import assert_no_false_alarm
 from tests.real.support.recipes import Reader, section
 
-# These need libvirt and QEMU. The gate has a guest without them in remote/test_guests.py.
-pytestmark = [pytest.mark.release, pytest.mark.skipif(bool(why_not()), reason=why_not())]
+pytestmark = pytest.mark.skipif(bool(why_not()), reason=why_not())
 
 
 def test_guests_survive_worker_crashes_and_fail_over_after_power_loss() -> None:

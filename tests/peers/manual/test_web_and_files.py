@@ -11,10 +11,9 @@ from tests.real.support.false_alarms import assert_no_false_alarm
 pytestmark = pytest.mark.skipif(bool(why_not()), reason=why_not())
 
 
-# The gate has the partition of two nodes, and the loss of one, in tests/machines.
 @pytest.mark.parametrize(
     "names",
-    [("misspell", "standby"), pytest.param(("cut", "lose_one_for_good"), marks=pytest.mark.release)],
+    [("misspell", "standby"), ("cut", "lose_one_for_good")],
     ids=["services", "nodes"],
 )
 def test_two_nodes_recover_from_each_fault(names: tuple[str, ...]) -> None:

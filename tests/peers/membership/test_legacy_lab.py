@@ -26,8 +26,6 @@ METHODS = {"crc": "crc", "md5": "md5 a-secret", "sha1": "sha1 another-secret"}
 FRAMINGS = ("netstring", "classic")
 MEDIA = ("ucast", "bcast", "mcast")
 EVENTS = ("restart", "stop", "death", "link loss", "retransmission")
-IN_THE_GATE = (("crc", "classic", "bcast"), ("md5", "netstring", "mcast"), ("sha1", "classic", "ucast"))
-"""Every method, framing and medium at least once. The other combinations are left to the release check."""
 LOSS_PERCENT = 30
 PACKETS_TO_DROP = 500
 MESSAGES_AT_LEAST = 50
@@ -74,14 +72,13 @@ def combinations(event: str, **more: Any) -> list[Any]:
     """Return settings for three pairs that together cover every method, framing and medium.
 
     The settings rotate between events, so any two of them are combined in some event. Running all 18 combinations for
-    each event would take eight minutes. The gate has each event with sha1.
+    each event would take eight minutes.
     """
     shift, chosen = EVENTS.index(event), []
     for number, method in enumerate(METHODS):
         framing, medium = FRAMINGS[(number + shift) % len(FRAMINGS)], MEDIA[(number + shift) % len(MEDIA)]
         settings = {"authkeys": authkeys(method), "framing": framing, "medium": medium, **more}
-        marks = () if method == "sha1" else pytest.mark.release
-        chosen.append(pytest.param(settings, id=f"{method}-{framing}-{medium}", marks=marks))
+        chosen.append(pytest.param(settings, id=f"{method}-{framing}-{medium}"))
     return chosen
 
 
@@ -93,13 +90,7 @@ def running(pair: MixedPair) -> Iterator[MixedPair]:
         pair.end()
 
 
-@pytest.mark.parametrize(
-    ("method", "framing", "medium"),
-    [
-        pytest.param(*each, marks=() if each in IN_THE_GATE else pytest.mark.release)
-        for each in itertools.product(METHODS, FRAMINGS, MEDIA)
-    ],
-)
+@pytest.mark.parametrize(("method", "framing", "medium"), list(itertools.product(METHODS, FRAMINGS, MEDIA)))
 def test_both_see_each_other_with(lab: Any, method: str, framing: str, medium: str) -> None:
     pair = MixedPair(lab, medium, authkeys(method), framing)
     for _ in running(pair):
@@ -243,7 +234,6 @@ def test_large_messages_travel_compressed(lab: Any, algorithm: str) -> None:
         pair.end_chat()
 
 
-@pytest.mark.release  # The gate queries both sides with Debian's cl_status in the other tests.
 def test_our_cl_status_matches_debians(pair: MixedPair) -> None:
     pair.start_old()
     pair.start_ours()
@@ -293,7 +283,6 @@ def test_debians_api_test_works_with_our_heartbeat(pair: MixedPair) -> None:
         assert all(any(says in line for line in lines) for lines in told), says
 
 
-@pytest.mark.release  # Debian has no Python 2. The gate has api_test, a client of the same API.
 def test_debians_hb_api_works_with_our_heartbeat(python_2: str, pair: MixedPair) -> None:
     """With either implementation, hb_api reports both nodes, and then the loss of the peer."""
     pair.start_old()

@@ -97,9 +97,8 @@ def etcd(folder):
         yield f"etcd {','.join(urls)} 5 key=/ha/test"
 
 
-# The gate has two partitions, and only etcd: Debian has no SeaweedFS.
-@pytest.mark.parametrize("partitions", [2, pytest.param(50, marks=pytest.mark.release)])
-@pytest.mark.parametrize("server", [etcd, pytest.param(servers.seaweedfs, marks=pytest.mark.release)])
+@pytest.mark.parametrize("partitions", [2, 50])
+@pytest.mark.parametrize("server", [etcd, servers.seaweedfs])
 def test_each_partition_has_exactly_one_survivor(short_path, server, partitions):
     with server(short_path / "server") as directive, cluster(short_path, directive) as (nodes, cable):
         wait_for(lambda: verdicts(nodes) == ["proven"] * 2, "both nodes have proven the server", 180)

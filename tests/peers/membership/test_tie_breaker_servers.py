@@ -109,7 +109,6 @@ def test_etcd_with_tls_and_client_certificates(short_path):
         assert "chmod 600" in claim_trouble(tested)
 
 
-@pytest.mark.release  # Debian has no SeaweedFS. The gate checks a published signature in tests/unit/ccm.
 def test_s3_checks_the_signature(short_path):
     with servers.seaweedfs(short_path / "s3") as directive:
         check_compare_and_swap(register(directive.replace("/claim", "/a%20b/c+d=e")))

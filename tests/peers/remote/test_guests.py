@@ -71,7 +71,6 @@ def test_a_crashed_guest_is_recovered_by_restarting_its_resource(cluster):
     assert not cluster.powered_off(began)
 
 
-@pytest.mark.release  # It waits out a monitor for a minute. The gate has a crashed guest.
 def test_a_hung_guest_is_recovered_by_restarting_its_resource(cluster):
     host, began = cluster.location("vm"), now()
     daemon_on(cluster.lab[host]).signal(signal.SIGSTOP)

@@ -17,6 +17,8 @@ from tests.lab.hosts import Lab, wait_until
 from tests.real.support.psk_server import Driver
 from tests.unit.remote.scripted_host import LRMD, Bench
 
+pytestmark = pytest.mark.gate
+
 AGENT_FILE = "/usr/lib/ocf/resource.d/lab/scripted"
 AGENT = """#!/bin/sh
 state=/run/scripted-$OCF_RESOURCE_INSTANCE

@@ -109,18 +109,15 @@ def test_migration_of_the_connection_restarts_nothing(c):
     assert_undisturbed(c)
 
 
-# The gate kills connectd here, and lrmd and crmd in test_guests.py.
-@pytest.mark.parametrize(
-    "number", [signal.SIGKILL, pytest.param(signal.SIGSTOP, marks=pytest.mark.release)], ids=lambda number: number.name
-)
+@pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGSTOP], ids=lambda number: number.name)
 @pytest.mark.parametrize(
     ("worker", "place"),
     [
         ("connectd", "other"),
-        pytest.param("lrmd", "other", marks=pytest.mark.release),
-        pytest.param("crmd", "other", marks=pytest.mark.release),
-        pytest.param("crmd", "dc", marks=pytest.mark.release),
-        pytest.param("rmd", "other", marks=pytest.mark.release),
+        ("lrmd", "other"),
+        ("crmd", "other"),
+        ("crmd", "dc"),
+        ("rmd", "other"),
     ],
 )
 def test_the_death_of_a_worker_restarts_nothing(c, worker, place, number):
@@ -163,8 +160,7 @@ def test_a_reload_restarts_nothing(c):
     assert_undisturbed(c)
 
 
-# The gate loses the DC, which also needs an election.
-@pytest.mark.parametrize("place", [pytest.param("other", marks=pytest.mark.release), "dc"])
+@pytest.mark.parametrize("place", ["other", "dc"])
 def test_power_loss_of_the_connection_host_restarts_nothing(c, place):
     host = connection_host(c, place)
     host.power_off()
@@ -172,7 +168,6 @@ def test_power_loss_of_the_connection_host_restarts_nothing(c, place):
     assert_undisturbed(c, [host.name])
 
 
-@pytest.mark.release  # The gate migrates the connection.
 def test_shutdown_of_the_connection_host_restarts_nothing(c):
     host = connection_host(c)
     observe_from_another(c, host)
@@ -182,7 +177,6 @@ def test_shutdown_of_the_connection_host_restarts_nothing(c):
     assert_undisturbed(c, [host.name])
 
 
-@pytest.mark.release  # The gate has the probe that waits for a start, in test_protocol.py.
 def test_power_loss_of_the_connection_host_during_a_start_gives_one_instance(c):
     """The start goes on in pacemaker-remoted, while the cluster comes to prefer the other remote node."""
     c.move("r2", connection_host(c, "dc").name)
@@ -203,7 +197,6 @@ def test_power_loss_of_the_connection_host_during_a_start_gives_one_instance(c):
     assert c.powered_off(c.since) == {host.name}
 
 
-@pytest.mark.release  # The gate cuts the power of the connection host.
 def test_power_loss_of_all_cluster_nodes_restarts_nothing(c):
     for host in c.lab:
         host.power_off()
@@ -212,7 +205,6 @@ def test_power_loss_of_all_cluster_nodes_restarts_nothing(c):
     assert [change for change in c.changes(c.since) if "promoted" not in change] == []
 
 
-@pytest.mark.release  # It waits out connectd's idle time. The gate migrates the connection.
 def test_connectd_exits_when_it_is_unused(c):
     host = connection_host(c)
     other = next(name for name in c.lab.hosts if name != host.name)
@@ -224,6 +216,7 @@ def test_connectd_exits_when_it_is_unused(c):
     assert_undisturbed(c)
 
 
+@pytest.mark.gate
 def test_a_remote_host_without_power_is_fenced_before_its_resources_move(c):
     c.lab["r1"].power_off()
     wait_for_services(c, "r2")
@@ -233,14 +226,12 @@ def test_a_remote_host_without_power_is_fenced_before_its_resources_move(c):
     assert "r1" not in c.online()
 
 
-@pytest.mark.release  # The gate cuts the power of the remote host.
 def test_a_remote_host_that_is_partitioned_from_all_is_fenced(c):
     c.lab.partition(["r1"])
     wait_for_services(c, "r2")
     assert c.powered_off(c.since) == {"r1"}
 
 
-@pytest.mark.release  # The gate cuts the power of the connection host.
 @pytest.mark.parametrize("place", ["other", "dc"])
 def test_a_connection_host_that_is_partitioned_from_the_cluster_only_is_fenced(c, place):
     """Without quorum, the host may stop the resources on r1 before it is fenced."""
@@ -256,7 +247,6 @@ def test_a_connection_host_that_is_partitioned_from_the_cluster_only_is_fenced(c
     assert c.powered_off(c.since) == {host.name}
 
 
-@pytest.mark.release  # The gate cuts the power of the remote host.
 def test_a_remote_host_that_is_partitioned_from_its_connection_host_only_is_fenced(c):
     host = connection_host(c)
     c.lab.cut([host.name], ["r1"])
@@ -265,7 +255,6 @@ def test_a_remote_host_that_is_partitioned_from_its_connection_host_only_is_fenc
     assert c.powered_off(c.since) == {"r1"}
 
 
-@pytest.mark.release  # The gate has the same crash in tests/machines/test_remote_node.py.
 def test_a_crash_of_the_daemon_gets_its_host_fenced(c):
     remoted.stop(c.lab["r1"], signal.SIGKILL)
     wait_for_services(c, "r2")
@@ -296,7 +285,6 @@ def test_maintenance_leaves_a_failed_resource_alone(c):
     assert not c.powered_off(c.since)
 
 
-@pytest.mark.release  # The gate has a remote node in maintenance.
 def test_the_daemon_may_be_restarted_in_maintenance_mode(c):
     c.run("crm_attribute --name maintenance-mode --update true")
     try:
@@ -348,7 +336,6 @@ def assert_start_fails(c, cause):
     assert c.lab.running("service") == ["r2"]
 
 
-@pytest.mark.release  # The gate has this cause in test_protocol.py and test_operating.py.
 def test_the_status_names_a_wrong_key(stopped):
     remoted.stop(stopped.lab["r1"])
     remoted.install_key(stopped.lab["r1"], b"another key")
@@ -362,13 +349,11 @@ def test_the_status_names_a_key_that_only_root_can_read(stopped):
     assert_start_fails(stopped, "give the group haclient read access")
 
 
-@pytest.mark.release  # The gate has this cause in test_protocol.py and test_operating.py.
 def test_the_status_names_a_closed_port(stopped):
     remoted.stop(stopped.lab["r1"])
     assert_start_fails(stopped, "pacemaker-remoted is not running")
 
 
-@pytest.mark.release  # The gate has a key that only root can read.
 def test_the_status_names_another_service(stopped):
     def greet():
         while True:

@@ -18,6 +18,8 @@ from tests.real.support.rmd_node import alive
 from tests.real.support.user_systemd import user_systemd
 from tests.real.support.waiting import wait_for
 
+pytestmark = pytest.mark.gate
+
 SLEEP = "ExecStart=/bin/sleep 1000"
 
 
@@ -316,16 +318,7 @@ MOMENTS = ("never", "before", "during", "reboot")
 
 @pytest.mark.parametrize(
     ("dependency", "moment"),
-    [
-        *(("Requires", moment) for moment in MOMENTS),
-        *((dependency, "reboot") for dependency in ("BindsTo", "PartOf")),
-        # The gate has every moment and every dependency, but not every pair.
-        *(
-            pytest.param(dependency, moment, marks=pytest.mark.release)
-            for dependency in ("BindsTo", "PartOf")
-            for moment in MOMENTS[:-1]
-        ),
-    ],
+    [(dependency, moment) for dependency in ("Requires", "BindsTo", "PartOf") for moment in MOMENTS],
 )
 def test_dependants_stop_first_whenever_the_node_stops(node, systemd, dependency, moment):
     """`app` is a resource too, so systemd holds its stop back as well."""
@@ -372,7 +365,7 @@ def test_podmans_containers_outlive_the_node_at_shutdown(systemd, scope):
         assert "heartbeat.service" in systemd.get(scope, "Before", "Unit")
 
 
-@pytest.mark.release  # the gate has 150 stops at once in test_systemd_units.py
+@pytest.mark.release  # It needs 300 units.
 def test_64_units_stop_within_the_default_timeout_among_300(node, systemd, drop_ins):
     names = [f"web{number}" for number in range(64)]
     for name in names:

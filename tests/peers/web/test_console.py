@@ -108,7 +108,6 @@ def test_a_viewer_from_a_link_sees_users_text_as_text_and_no_actions(console, pa
     expect(page.get_by_role("main").get_by_role("button")).to_have_count(0)
 
 
-@pytest.mark.release  # The gate revokes a session through the API, in tests/real/web/test_security.py.
 def test_a_revoked_token_ends_the_session(console, page):
     console.log_in(page, "viewer", name="leaver")
     console.ha("web", "token", "revoke", "leaver")
@@ -145,7 +144,6 @@ def test_the_console_is_not_healthy_while_a_stop_hangs(cluster, console, page):
     cluster.settle()
 
 
-@pytest.mark.release  # The gate shows cluster nodes, and tests/unit/cli has the status of the others.
 def test_remote_nodes_show_their_connection_and_replicas_stand_on_their_hosts(console, page, short_path):
     cib = settled(Root.choose(str(short_path))).cib
     console.log_in(page)
@@ -158,7 +156,6 @@ def test_remote_nodes_show_their_connection_and_replicas_stand_on_their_hosts(co
     expect(page.get_by_role("region", name="Not running")).to_have_count(0)
 
 
-@pytest.mark.release  # The gate shows a cluster of three nodes.
 def test_a_large_cluster_shows_trouble_first_and_updates_keep_the_users_place(console, page):
     console.log_in(page)
     status = large_status()
@@ -187,7 +184,6 @@ def test_a_large_cluster_shows_trouble_first_and_updates_keep_the_users_place(co
     assert not scrolls_sideways(page)
 
 
-@pytest.mark.release  # The gate changes the configuration under a form and under a restore, below.
 def test_a_plan_is_made_again_if_the_configuration_changes_before_it_is_confirmed(console, page):
     console.log_in(page, "operator")
     dialog = choose(page, "backup", "Start")
@@ -395,6 +391,7 @@ def test_an_earlier_configuration_is_restored_but_never_over_an_unseen_change(co
     expect(page.get_by_role("listitem").filter(has_text="current")).to_contain_text("By token console-admin")
 
 
+@pytest.mark.gate
 def test_a_failover_is_watched_and_undone_by_a_confirmed_plan(console, page):
     console.log_in(page, "operator")
     expect(link(node(page, "n1"), "vip")).to_be_visible()
@@ -426,7 +423,6 @@ def test_a_failover_is_watched_and_undone_by_a_confirmed_plan(console, page):
     expect(button(node(page, "n1"), "Actions for web")).to_be_focused()
 
 
-@pytest.mark.release  # The gate shows stale data while mgmtd is frozen, and a stream that loses its node.
 def test_stale_state_is_shown_until_a_node_answers_again(console, page):
     console.log_in(page, "operator")
     banner = page.get_by_role("banner")

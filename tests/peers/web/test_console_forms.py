@@ -5,14 +5,11 @@ import html
 import re
 import socket
 
-import pytest
 from playwright.sync_api import expect
 
 from tests.peers.web.test_console import PHONE, button, choose, link, node
 from tests.real.support.browser import DESCRIPTION, scrolls_sideways
 from tests.real.support.console_forms import choose_action, confirm, enter, field, press, submit
-
-pytestmark = pytest.mark.release  # The gate edits a resource in test_console.py, and fences through the API.
 
 
 def test_a_mistake_stands_at_its_field_and_nothing_typed_is_lost(console, page):

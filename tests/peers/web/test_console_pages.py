@@ -13,8 +13,6 @@ from tests.real.support.browser import scrolls_sideways
 from tests.real.support.console_forms import choose_action
 from tests.real.support.console_history import open_history
 
-pytestmark = pytest.mark.release  # The gate opens each page, in test_console.py.
-
 MARKUP = "<img src=x onerror=alert(1)> & ü"
 CONFIGURATION = f"""
 nodes:

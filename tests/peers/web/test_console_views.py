@@ -13,8 +13,6 @@ from ha.client.problems import error
 from ha.client.rehearsal.model import Case, Outcome, Placement, Report
 from tests.real.support.browser import DESCRIPTION, scrolls_sideways
 
-pytestmark = pytest.mark.release  # The gate opens each view, in test_console.py.
-
 CONFIGURATION = f"""
 resources:
   web:

@@ -222,7 +222,6 @@ def reached(listener):
 
 
 @needs("haproxy")
-@pytest.mark.release  # The gate checks the same answers without HAProxy, in tests/real/web/test_health.py.
 def test_haproxy_follows_a_failover_and_a_promotion(cluster, servers, trusted, tmp_path):
     with contextlib.ExitStack() as stack:
         web, db = (stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(2))

@@ -69,6 +69,7 @@ def equal(cluster: TestCluster) -> list[CibCopy]:
     return found
 
 
+@pytest.mark.gate
 def test_no_acknowledged_write_is_lost_when_cibs_are_killed(cluster: TestCluster) -> None:
     names: list[str] = []
     for number in range(ROUNDS):

@@ -20,7 +20,7 @@ from tests.real.support import cluster
 from tests.real.support.cluster import TestCluster
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.heavy
+pytestmark = [pytest.mark.gate, pytest.mark.heavy]
 
 PASSWORD = f"canary-{secrets.token_hex(8)}".encode()
 AGENT = Path(__file__).parents[1] / "support" / "agents" / "fence_nosy"

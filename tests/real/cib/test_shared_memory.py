@@ -69,6 +69,7 @@ def test_killed_writers_cause_no_deadlock_and_no_torn_read(root: Root) -> None:
             writer.wait()
 
 
+@pytest.mark.gate
 def test_kills_at_any_instruction_lose_no_acknowledged_write(root: Root, tmp_path: Path) -> None:
     root.run_dir.mkdir(parents=True)
     tally = kill_many(root, tmp_path, kills=60, seed=5)

@@ -7,7 +7,7 @@ import pytest
 
 from tests.real.support.forked_ha import running
 
-pytestmark = pytest.mark.release  # The gate does this on hosts, in tests/machines/test_backup.py.
+pytestmark = pytest.mark.heavy
 
 
 def test_a_cluster_is_destroyed_and_rebuilt_from_its_backup():

@@ -10,7 +10,7 @@ import pytest
 from tests.real.support.machines import NAMES, Machines, bare_machines
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.release  # The gate forms a cluster on hosts, in tests/machines/test_tutorial.py.
+pytestmark = pytest.mark.heavy
 
 CONFIGURATION = """\
 <configuration>

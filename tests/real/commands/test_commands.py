@@ -12,7 +12,6 @@ from pathlib import Path
 import pytest
 
 from ha.cli.manuals.content import DAEMON_METADATA, commands
-from tests.marking import marked
 from tests.real.support.waiting import wait_for
 from tests.unit.cli.contract import CIB
 
@@ -21,8 +20,6 @@ pytestmark = pytest.mark.heavy
 BIN = Path(sys.executable).parent
 QUIET = (0, 1, 128 + signal.SIGPIPE)
 """The exit codes of a quiet exit. click exits with 1 when it cannot write its output."""
-PARSERS = ("ha", "crm_mon", "cl_status", "pacemaker-based")
-"""The gate closes the pipe of one command of each kind. All commands have the same entry point."""
 
 
 @pytest.fixture(autouse=True)
@@ -31,7 +28,7 @@ def no_node(monkeypatch: pytest.MonkeyPatch, short_path: Path) -> None:
     monkeypatch.setenv("HA_ROOT", str(short_path))
 
 
-@pytest.mark.parametrize("name", marked(pytest.mark.release, commands(), but=PARSERS))
+@pytest.mark.parametrize("name", commands())
 def test_help_to_a_closed_pipe_exits_quietly(name: str) -> None:
     reading, writing = os.pipe()
     os.close(reading)  # like `| head -0`, but certainly before the command writes

@@ -124,7 +124,6 @@ def steady_writer(c):
         writer.result()
 
 
-@pytest.mark.release  # The gate has one concurrent write above, and a stale ETag in tests/real/web.
 def test_beside_a_steady_writer_only_a_reviewed_change_is_refused(c):
     c.run("n1", "ha", "apply", "--yes", yaml(c, a="y"))
     token, saved = create_token(c.layout.root("n1"), "alice", Role.ADMIN), str(c.folder / "saved.json")

@@ -42,6 +42,7 @@ def replaced(c: TestCluster) -> bool:
     return up and value_of(families, "ha_worker_restarts", module="crmd") >= 1
 
 
+@pytest.mark.gate
 def test_metrics_answer_through_a_failure_a_dead_crmd_and_a_frozen_node() -> None:
     with forked_ha.running(1) as c:
         c.add_recorder(SERVICE)

@@ -19,7 +19,6 @@ from ha.client.status import losses
 from ha.client.status.reading import read_status
 from ha.pe.view import view_of
 from ha.playground import control
-from tests.marking import marked
 from tests.random_forms import random_form
 from tests.real.support import cluster, forked_ha
 from tests.real.support.waiting import wait_for
@@ -63,7 +62,7 @@ def test_the_dc_stores_a_forecast_that_fits_on_every_node(playground, monkeypatc
     c.run("n1", "ha", "resource", "delete", "app")
 
 
-@pytest.mark.parametrize("seed", marked(pytest.mark.release, range(20), but=[0]))  # The gate has the first seed.
+@pytest.mark.parametrize("seed", range(20))
 def test_the_prediction_for_a_lost_node_is_correct(playground, seed):
     c, file = playground, playground.folder / "cluster.yaml"
     file.write_text(json.dumps(random_form(seed, c.layout.nodes)))

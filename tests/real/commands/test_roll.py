@@ -68,7 +68,6 @@ def test_a_roll_asks_nothing_on_a_terminal():
             assert ran.exists()
 
 
-@pytest.mark.release  # The gate tests the lock in tests/unit/admin.
 def test_no_roll_begins_beside_another_or_beside_its_command():
     with running(2, "vm") as cluster:
         gate, begun = cluster.folder / "gate", cluster.folder / "begun"
@@ -87,7 +86,6 @@ def test_no_roll_begins_beside_another_or_beside_its_command():
 
 
 @pytest.mark.skipif(not STATEFUL.exists(), reason="Debian's resource-agents are not installed")
-@pytest.mark.release  # The gate has this roll with reboots in tests/machines, and the wait in tests/unit/roll.
 def test_a_roll_that_is_typed_on_the_replica_promotes_it_before_the_primary_is_patched():
     with running(2, "vm") as cluster:
         file = cluster.folder / "db.yaml"

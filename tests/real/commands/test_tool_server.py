@@ -119,6 +119,7 @@ def toolsd(node: dict[str, str]) -> int:
         return int.from_bytes(probe.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 4), sys.byteorder)
 
 
+@pytest.mark.gate
 @pytest.mark.parametrize("command", COMPARED)
 def test_a_served_call_behaves_like_a_direct_one(node: dict[str, str], command: str) -> None:
     served, alone = call(node, *command.split()), call({**node, "HA_TOOLSD": "off"}, *command.split())

@@ -58,7 +58,6 @@ def test_repeated_fencing_failures_end_the_wait_and_report_the_cause(cluster):
     assert "web started on" in ha(cluster, "fencing confirm n2")
 
 
-@pytest.mark.release  # The gate stops all of three nodes once, in the first test.
 def test_all_nodes_stop_when_the_dc_leaves_first():
     """The next DC cancels the requests that the first has not carried out."""
     with running(4, "vm") as cluster:

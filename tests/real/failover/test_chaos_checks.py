@@ -12,7 +12,7 @@ from tests.real.programs.chaos import SERVICES, PlaygroundSite
 from tests.real.support import cluster
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.release  # it tests `make chaos`, which the gate does not run either
+pytestmark = pytest.mark.heavy
 
 NO_MONITOR = "cibadmin --delete-all --force --xpath \"//primitive[@id='fifth']/operations\""
 

@@ -101,6 +101,7 @@ def pair(tmp_path: Path) -> Iterator[Pair]:
                 print(f"{name}:\n{log.read_text()[-4000:] if log.exists() else made.nodes[name].log()}")
 
 
+@pytest.mark.gate
 def test_the_life_cycle_of_a_two_node_cluster(pair: Pair) -> None:
     pair.runs(alpha="alpha", beta="beta")
     assert pair.command("alpha", "cl_status", "rscstatus").stdout == "local\n"

@@ -11,8 +11,7 @@ from tests.real.support.waiting import wait_for
 pytestmark = pytest.mark.heavy
 
 
-# In the gate, tests/machines stops and starts a cluster of several nodes.
-@pytest.mark.parametrize("nodes", [1, pytest.param(3, marks=pytest.mark.release)])
+@pytest.mark.parametrize("nodes", [1, 3])
 def test_services_start_again_after_every_node_was_stopped(nodes: int) -> None:
     with cluster.running(nodes) as c:
         c.add_recorder("service")

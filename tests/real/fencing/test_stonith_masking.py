@@ -7,7 +7,7 @@ from ha.runner import secrets
 from ha.stonith.msg import Fenced, FenceNode
 from tests.real.support.stonith_node import VIEW, StonithNode
 
-pytestmark = pytest.mark.heavy
+pytestmark = [pytest.mark.gate, pytest.mark.heavy]
 
 AGENT = """#!/bin/sh
 given=$(cat)

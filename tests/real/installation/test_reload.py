@@ -80,7 +80,6 @@ def silence_of(c: TestCluster, node: str) -> list[str]:
     return re.findall(r"heartbeat was down for (\d+) ms", (c.layout.root(node).log_dir / "rmd.log").read_text())
 
 
-@pytest.mark.release  # The gate reloads each node under its resources in test_upgrade_from_release.py.
 def test_reloading_the_services_node_or_the_dc_disturbs_nothing(c: TestCluster) -> None:
     path = str(cluster.AGENT.parents[3])
     witness = Witness(c)
@@ -96,7 +95,6 @@ def test_reloading_the_services_node_or_the_dc_disturbs_nothing(c: TestCluster) 
         print(f"{node}: heartbeat was down for {silence_of(c, node)[-1]} ms")
 
 
-@pytest.mark.release  # The gate upgrades in place from the last release, in test_upgrade_from_release.py.
 def test_nodes_are_upgraded_in_place_one_by_one(c: TestCluster, installation: Installation) -> None:
     newer = installation.release("new")
     make_newer(newer)

@@ -148,7 +148,6 @@ def log_of(c: TestCluster, node: str) -> str:
     return "".join(path.read_text() for path in own_logs(c.layout.root(node)))
 
 
-@pytest.mark.release  # The gate upgrades node by node in test_upgrade_from_release.py.
 def test_a_rolling_upgrade_keeps_a_single_instance_of_the_service(c: TestCluster, installation: Installation) -> None:
     newer = installation.release("new")
     make_newer(newer)
@@ -162,7 +161,6 @@ def test_a_rolling_upgrade_keeps_a_single_instance_of_the_service(c: TestCluster
         assert ("99.0" in version) == (not old_nodes)
 
 
-@pytest.mark.release  # The gate elects an old node in test_upgrade_from_release.py and tests/scenarios.
 def test_an_old_node_becomes_dc_unless_the_cib_is_too_new_for_it(c: TestCluster, installation: Installation) -> None:
     newer = installation.release("new")
     make_newer(newer)

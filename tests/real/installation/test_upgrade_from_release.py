@@ -20,7 +20,7 @@ from tests.lab.machines.images import LAST_RELEASE, RELEASES
 from tests.real.installation.test_upgrade import PARTS, SOURCE, Installation, leader
 from tests.real.support import cluster
 
-pytestmark = pytest.mark.heavy
+pytestmark = [pytest.mark.gate, pytest.mark.heavy]
 
 RELOAD_TIMEOUT_S = 180
 """The new files are compiled and checked first, which is slow on a busy machine."""
@@ -129,10 +129,9 @@ def stored_configuration(c):
     return [(each.tag, dict(each.attrib)) for each in configuration.iter() if each.get("name") != "dc-version"]
 
 
+@pytest.mark.gate(f"dc-first-{LAST_RELEASE}")
 @pytest.mark.parametrize("release", [LAST_RELEASE])
-@pytest.mark.parametrize(
-    "dc_first", [True, pytest.param(False, marks=pytest.mark.release)], ids=["dc-first", "dc-last"]
-)
+@pytest.mark.parametrize("dc_first", [True, False], ids=["dc-first", "dc-last"])
 def test_no_resource_is_restarted(installation, monkeypatch, dc_first):
     monkeypatch.setenv("PYTHONPATH", str(installation.current))
     with cluster.running(3) as c:

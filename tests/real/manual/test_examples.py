@@ -6,6 +6,8 @@ import pytest
 from tests.documents import is_shown_by
 from tests.real.manual.examples import check_page, pages
 
+pytestmark = pytest.mark.gate
+
 PAGES = pages(outside=("docs/howto/", "docs/runbook/"))
 
 

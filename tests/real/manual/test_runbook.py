@@ -5,6 +5,8 @@ import pytest
 
 from tests.real.manual.examples import check_page, pages
 
+pytestmark = pytest.mark.gate
+
 
 @pytest.mark.parametrize("page", pages(within="docs/runbook/"))
 def test_the_examples_of_a_page_print_what_it_shows(page, spare):

@@ -53,6 +53,7 @@ def start(nodes: list[ClusterNode]) -> None:
         wait_for(lambda kept=kept: load(durable.load(kept)).synchronized is not None, "the CIB is there")
 
 
+@pytest.mark.gate
 def test_the_survivor_gets_quorum_by_http_once_the_server_is_back(short_path: Path, store: Store) -> None:
     nodes = two_nodes(short_path, f"tie_breaker http {store.url} 1")
     try:

@@ -83,6 +83,7 @@ def test_messages_wait_for_a_module_that_restarts(pair: list[HeartbeatNode]) -> 
     again.close()
 
 
+@pytest.mark.gate
 def test_a_killed_node_is_declared_dead_and_rejoins(pair: list[HeartbeatNode]) -> None:
     pair[1].kill()
     wait_for(lambda: pair[0].state_of("n2") == "dead", "n2 is dead for n1")

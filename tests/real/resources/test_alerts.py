@@ -108,6 +108,7 @@ def test_an_attribute_change_alerts_once_and_a_failing_agent_is_logged(alerts: A
     wait_for(lambda: "failed (done, rc 9): no way to tell it" in log.read_text(), "the log names the failure")
 
 
+@pytest.mark.gate
 def test_the_dc_alerts_on_a_lost_node_and_its_fencing(alerts: Alerts) -> None:
     (lost,) = alerts.c.where(SERVICE)
     alerts.c.order(f"off {lost}")

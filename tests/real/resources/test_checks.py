@@ -95,6 +95,7 @@ def command(node, body):
     return path
 
 
+@pytest.mark.gate
 def test_http_and_tcp(node, closed_port):
     expected = {
         "200": "", "302": "", "endless": "", "404": "HTTP status 404", "503": "HTTP status 503",

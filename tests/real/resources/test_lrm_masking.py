@@ -9,7 +9,7 @@ from ha.runner.model import MAX_OUTPUT_BYTES
 from tests.real.support.lrm_node import lrm_node
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.heavy
+pytestmark = [pytest.mark.gate, pytest.mark.heavy]
 
 METADATA = """[ "$1" = meta-data ] && { say meta-data
 echo '<resource-agent><parameters><parameter name="phrase" private="1"/></parameters></resource-agent>'; exit; }

@@ -67,6 +67,7 @@ def test_a_failed_stop_without_escalation_reports_the_process(node: LrmNode) -> 
     assert "geheim" not in text
 
 
+@pytest.mark.gate
 def test_escalation_kills_only_the_resources_processes(node: LrmNode) -> None:
     stubborn(node)
     node.run("start")

@@ -65,6 +65,7 @@ def next_event(watcher: Connection, module: str) -> str:
             return message.event
 
 
+@pytest.mark.gate
 def test_an_application_is_watched_and_its_events_are_reported() -> None:
     with Node({"one": BEATING}).start() as node, Connection.open(node.root, "apphbd", program="test") as watcher:
         watcher.ask(Subscribe(), 5000)
@@ -93,7 +94,6 @@ def test_malformed_input_only_closes_the_connection() -> None:
         assert node.pid("apphbd") == pid
 
 
-@pytest.mark.release  # it needs Heartbeat 3. The gate sends the same requests to the classic socket itself.
 @pytest.mark.skipif(not APPHBTEST.exists(), reason="Heartbeat 3's apphbtest is not installed")
 @pytest.mark.skipif(os.geteuid() != 0, reason="a file system of one's own for the compiled-in path needs root")
 @pytest.mark.skipif(shutil.which("unshare") is None, reason="unshare (util-linux) is not installed")

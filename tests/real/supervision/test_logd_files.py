@@ -57,6 +57,7 @@ def node() -> Iterator[Node]:
         yield node
 
 
+@pytest.mark.gate
 def test_lines_of_a_worker_arrive_in_order(node: Node) -> None:
     writer, log = Writer(node), node.root.log_dir / "ha-log"
     for number in range(300):

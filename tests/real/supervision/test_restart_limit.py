@@ -88,8 +88,7 @@ def has_ended(c: TestCluster, node: str, worker: str, pid: int) -> bool:
     return c.pid_of(node, worker) != pid
 
 
-# The gate has heartbeat's limit in the next test.
-@pytest.mark.parametrize("worker", [pytest.param("heartbeat", marks=pytest.mark.release), "ccm", "cib"])
+@pytest.mark.parametrize("worker", ["heartbeat", "ccm", "cib"])
 def test_unordered_resources_stop_in_parallel(c: TestCluster, worker: str) -> None:
     """The takeover grace covers the longest chain of stops, not their sum."""
     (node,) = wait_for(lambda: c.where("second"), "the group runs")

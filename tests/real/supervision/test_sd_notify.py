@@ -43,6 +43,7 @@ def client(node: Node, name: str) -> dict[str, object]:
     return next((line for line in lines if line["module"] == name), {})
 
 
+@pytest.mark.gate
 def test_a_service_reports_readiness_and_status_and_is_replaced_when_frozen() -> None:
     watched = stanza("ready", "barrier", "beat", environment="HA_WATCHDOG_MS=1000,HA_START_DEADLINE_MS=60000")
     with Node({"player": watched}, rmd_cf=FAST_PAIR).start() as node:

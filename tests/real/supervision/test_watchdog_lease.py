@@ -64,6 +64,7 @@ def await_end_of(node: Node, device: Path, until: Instant) -> int:
     return pets(device)
 
 
+@pytest.mark.gate
 def test_an_expired_lease_stops_the_petting_even_after_a_takeover() -> None:
     with node_with_a_watchdog() as (node, device):
         crmd = crmd_of(node)

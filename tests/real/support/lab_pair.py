@@ -19,7 +19,7 @@ from tests.real.support.waiting import wait_for
 TIMEOUT_S = 120
 LAYERS = (
     "heartbeat",
-    pytest.param("corosync", marks=[pytest.mark.release, NEEDS_COROSYNC]),  # The gate has the built-in layer.
+    pytest.param("corosync", marks=NEEDS_COROSYNC),
 )
 
 

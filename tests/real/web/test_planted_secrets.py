@@ -18,7 +18,7 @@ from tests.real.support.mgmtd_server import serving
 from tests.real.support.planted_secrets import ALL, MARK, OUTSIDE_THE_CIB
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.heavy
+pytestmark = [pytest.mark.gate, pytest.mark.heavy]
 
 RESOURCES = ("named", "embedded", "stored", "member", "cloned", "pdu")
 NEW = 'new: {agent: "ocf:test:talker", params: {opaque: Xq7put}}'

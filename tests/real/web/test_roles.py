@@ -14,7 +14,7 @@ from ha.mgmtd.node import Node
 from ha.mgmtd.settings import Settings
 from tests.real.support.waiting import wait_for
 
-pytestmark = pytest.mark.heavy
+pytestmark = [pytest.mark.gate, pytest.mark.heavy]
 
 CALLERS = [None, "viewer", "operator", "admin"]
 """Each may do all that those before it may."""
@@ -118,7 +118,7 @@ def test_the_document_names_each_route_with_its_role(mgmtd):
     assert described == {route: security for route, security in wanted.items() if route not in NOT_IN_THE_DOCUMENT}
 
 
-@pytest.mark.release  # The gate calls every route with invalid names above, and with valid ones in the other files.
+@pytest.mark.release  # The gate calls every route with invalid names above.
 def test_schemathesis_finds_no_server_error(mgmtd, tokens, tmp_path):
     """/health answers 503 by design, /v1/events never ends, and fencing and the playground's routes stop nodes."""
     checks = "not_a_server_error,status_code_conformance,content_type_conformance,response_schema_conformance"

@@ -138,7 +138,6 @@ def test_a_shutdown_does_not_wait_for_a_frozen_mgmtd_and_a_boot_starts_it(node, 
     assert serves(enabled)
 
 
-@pytest.mark.release  # The gate replaces a killed mgmtd, and hung workers in tests/real/supervision.
 def test_a_hung_mgmtd_is_replaced_and_a_reload_keeps_it(node, enabled):
     pid = status(node)["pid"]
     os.kill(pid, signal.SIGSTOP)

@@ -45,9 +45,8 @@ def test_each_deliberate_difference_exists_and_is_in_the_manual(scenarios):
     assert sorted(listed) == sorted({each.difference for each in different})
 
 
-def test_the_gate_plays_a_scenario_of_each_folder(scenarios):
-    played = {each.name.split("/")[0] for each in scenarios if each.gate}
-    assert played == {each.name.split("/")[0] for each in scenarios}
+def test_the_gate_plays_scenarios_on_both_layers(scenarios):
+    assert {each.gate for each in scenarios} == {None, "builtin", "corosync"}
     assert [each.name for each in scenarios if each.gate not in (None, *each.layers)] == []
 
 

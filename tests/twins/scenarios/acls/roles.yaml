@@ -1,5 +1,4 @@
 about: With enable-acl, a user reads and writes only what a role allows.
-gate: builtin
 covers: [enable-acl, Access Control Lists]
 nodes: 1
 config:

@@ -1,5 +1,4 @@
 about: Alerts tell of a node that leaves, joins and is fenced, also if it is the DC.
-gate: corosync
 nodes: 3
 variables: ["node:CRM_alert_desc"]
 config:

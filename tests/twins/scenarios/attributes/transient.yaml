@@ -1,5 +1,4 @@
 about: A transient attribute is set, added to, read from every node and deleted.
-gate: builtin
 covers: [Nodes]
 steps: |
   n1$ attrd_updater -n load -U 3

@@ -1,5 +1,4 @@
 about: The instances of a clone are notified before and after another one stops and starts.
-gate: corosync
 covers: [notify]
 variables: ["*_notify_start_uname", "*_notify_stop_uname", "*_notify_active_uname"]
 config:

@@ -1,5 +1,4 @@
 about: A node whose corosync is killed is fenced.
-gate: corosync
 covers: [ComponentFail]
 layers: [corosync]
 nodes: 3

@@ -1,5 +1,4 @@
 about: The executor of a node that runs a resource is killed.
-gate: builtin
 covers: [ComponentFail]
 difference: worker-restart
 nodes: 3

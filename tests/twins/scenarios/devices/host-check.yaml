@@ -1,5 +1,4 @@
 about: pcmk_host_check decides how the fencer learns which machines a device can fence.
-gate: corosync
 covers: [pcmk_host_check, pcmk_host_list]
 nodes: 1
 config:

@@ -1,5 +1,4 @@
 about: pcmk_host_map and pcmk_host_argument decide under which name and option the agent gets its target.
-gate: builtin
 covers: [pcmk_host_map, pcmk_host_argument]
 nodes: 1
 config:

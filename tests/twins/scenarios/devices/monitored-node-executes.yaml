@@ -1,5 +1,4 @@
 about: The node on which a device is started and monitored is the first to use it.
-gate: corosync
 show: [senders]
 config:
   fencing:

@@ -1,5 +1,4 @@
 about: A failed call of a fence agent is repeated, two times in all unless the device sets another number.
-gate: builtin
 covers: [pcmk_reboot_retries, pcmk_off_retries, pcmk_on_retries]
 nodes: 1
 config:

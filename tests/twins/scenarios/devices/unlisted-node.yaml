@@ -1,5 +1,4 @@
 about: A device is not used for a node that its list lacks, although its agent would report success.
-gate: corosync
 covers: [pcmk_host_check, Fencing]
 nodes: 3
 repeats: true

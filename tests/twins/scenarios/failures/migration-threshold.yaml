@@ -1,5 +1,4 @@
 about: A resource moves when its fail count reaches migration-threshold, and returns when failure-timeout has passed.
-gate: builtin
 covers: [migration-threshold, failure-timeout]
 config:
   resources:

@@ -1,5 +1,4 @@
 about: A refresh probes again, finds a resource that was started by hand, and leaves the monitors running.
-gate: corosync
 config:
   resources:
     app: {monitor: 1s}

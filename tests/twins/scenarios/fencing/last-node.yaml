@@ -1,5 +1,4 @@
 about: When a stop fails on the last node, the node fences itself with its own device.
-gate: builtin
 config:
   resources:
     app: {monitor: 1s}

@@ -1,5 +1,4 @@
 about: The DC loses power. Another node is elected, fences it, and recovers its resource.
-gate: corosync
 covers: [StonithdTest]
 nodes: 3
 config:

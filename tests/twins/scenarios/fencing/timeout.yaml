@@ -1,5 +1,4 @@
 about: stonith-timeout ends an agent that hangs, and the next level fences the node.
-gate: corosync
 covers: [stonith-timeout]
 config:
   options: {stonith-timeout: 4s}

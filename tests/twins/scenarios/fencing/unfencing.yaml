@@ -1,5 +1,4 @@
 about: A node is unfenced before it probes or starts what requires that, and again when the device changes.
-gate: builtin
 covers: [provides, requires]
 show: [senders]
 config:

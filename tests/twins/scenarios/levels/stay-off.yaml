@@ -1,5 +1,4 @@
 about: In a level of several devices, one with pcmk_reboot_action=off or without the action on is not switched on again.
-gate: builtin
 covers: [pcmk_reboot_action]
 nodes: 1
 config:

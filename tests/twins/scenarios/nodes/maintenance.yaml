@@ -1,5 +1,4 @@
 about: On a node in maintenance nothing is monitored or recovered, and its resources outlive the cluster's stop there.
-gate: corosync
 covers: [Nodes]
 config:
   resources:

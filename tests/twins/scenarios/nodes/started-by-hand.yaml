@@ -1,5 +1,4 @@
 about: A service that was started by hand while the cluster was stopped on its node is found when the node returns.
-gate: builtin
 covers: [RestartTest]
 config:
   resources:

@@ -1,5 +1,4 @@
 about: A node that stops hands its resources over and is not fenced, and takes them back when it starts.
-gate: corosync
 covers: [FlipTest, StopTest, StartTest, RestartTest]
 config:
   resources:

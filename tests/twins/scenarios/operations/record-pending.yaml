@@ -1,5 +1,4 @@
 about: An operation that is running is shown as pending, unless record-pending is false.
-gate: corosync
 covers: [record-pending]
 nodes: 1
 config:

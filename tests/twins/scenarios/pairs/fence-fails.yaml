@@ -1,5 +1,4 @@
 about: The survivor keeps its resource while the fencing fails, and takes over its peer's after a confirmation.
-gate: builtin
 repeats: true
 config:
   options: {stonith-max-attempts: 1}

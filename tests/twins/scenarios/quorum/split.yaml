@@ -1,5 +1,4 @@
 about: The majority fences an isolated node, and recovers its resource only then.
-gate: corosync
 covers: [SplitBrainTest]
 nodes: 3
 config:

@@ -1,5 +1,4 @@
 about: A private attribute that a fence agent sets on its remote target outlives the fence.
-gate: builtin
 nodes: 1
 remotes: 1
 config:

@@ -1,5 +1,4 @@
 about: The connection moves to another node without disturbing the remote node's resources or attributes.
-gate: corosync
 covers: [RemoteMigrate]
 remotes: 1
 config:

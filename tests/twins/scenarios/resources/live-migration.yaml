@@ -1,5 +1,4 @@
 about: With allow-migrate a resource migrates. If either half fails, it is stopped and started, and no fail count rises.
-gate: corosync
 covers: [allow-migrate]
 difference: migration-target-is-probed
 variables: ["migrate_to:OCF_*_migrate_*", "migrate_from:OCF_*_migrate_*"]

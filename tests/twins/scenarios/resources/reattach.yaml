@@ -1,5 +1,4 @@
 about: In maintenance-mode the whole cluster restarts, and takes its running resources over again.
-gate: corosync
 covers: [Reattach]
 config:
   resources:

@@ -1,5 +1,4 @@
 about: A ticket can be revoked without quorum, also with no-quorum-policy=freeze, and stays revoked.
-gate: builtin
 nodes: 3
 config:
   options: {no-quorum-policy: freeze}

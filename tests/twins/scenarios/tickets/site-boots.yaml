@@ -1,5 +1,4 @@
 about: A site keeps its ticket while its nodes reboot in turn, and forgets it when all have lost power.
-gate: corosync
 config:
   resources:
     app: {monitor: 1s}

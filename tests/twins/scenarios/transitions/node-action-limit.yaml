@@ -1,5 +1,4 @@
 about: node-action-limit limits the actions on a node at a time.
-gate: builtin
 covers: [node-action-limit]
 nodes: 1
 config:

@@ -1,5 +1,4 @@
 about: A node that is lost while a resource starts on it is fenced before the resource starts elsewhere.
-gate: corosync
 config:
   resources:
     app: {monitor: 1s}
