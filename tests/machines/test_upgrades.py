@@ -35,6 +35,13 @@ def reload(cluster, name, command="systemctl reload heartbeat"):
         assert cluster.run(name, "pgrep -f '^ha-crmd'") != before
 
 
+def await_dc(cluster, dc):
+    def is_agreed():
+        return all(cluster.status(name)["dc"] == dc for name in cluster.nodes)
+
+    wait_until(is_agreed, TIMEOUT_S, every=1, what=f"{dc} is the DC")
+
+
 def assert_is_upgraded(cluster):
     assert f"heartbeat{ha.__version__}" in cluster.run("n1", "crm_attribute --name dc-version --query")
     cluster.check_services()
@@ -46,7 +53,7 @@ def reload_one_at_a_time(cluster, layer="heartbeat"):
     dc = cluster.status("n1")["dc"]
     (other,) = set(cluster.nodes) - {dc}
     reload(cluster, dc)
-    assert cluster.status(dc)["dc"] == other
+    await_dc(cluster, other)
     reload(cluster, other)
     assert_is_upgraded(cluster)
     await_fencing_status(cluster, "detection is active" if layer == "heartbeat" else "corosync decides")
@@ -62,7 +69,7 @@ def go_back(cluster):
         shutil.copy(images.package(LAST_RELEASE), cluster[name].path("/root"))
         assert is_shown_by(shown, cluster.run(name, install))
         reload(cluster, name, load)
-        assert cluster.status(name)["dc"] == other
+        await_dc(cluster, other)
     assert f"heartbeat{LAST_RELEASE}" in cluster.run("n1", "crm_attribute --name dc-version --query")
     cluster.run("n1", "ha status --check")
     cluster.check_services()

@@ -19,6 +19,7 @@ from ha.cib.language.digests import operation_digest
 from tests.lab.machines.images import LAST_RELEASE, RELEASES
 from tests.real.installation.test_upgrade import PARTS, SOURCE, Installation, leader
 from tests.real.support import cluster
+from tests.real.support.waiting import wait_for
 
 pytestmark = [pytest.mark.gate, pytest.mark.heavy]
 
@@ -92,8 +93,12 @@ def check_status(c, node, earlier):
     status = json.loads(c.run(node, "ha", "status", "--check", "--output-as", "json").stdout)
     assert [each["name"] for each in status["nodes"] if each["release"] == LAST_RELEASE] == earlier
     assert not [each for each in status["problems"] if each.get("check") == "readiness"]
-    assert status["dc"] in (earlier or c.layout.nodes)
-    assert ("MIXED-VERSION" in c.run(node, "crm_mon", "-1").stdout) is bool(earlier)
+
+    def shows_the_releases():
+        dc = etree.fromstring(c.run(node, "crm_mon", "--output-as", "xml").stdout.encode()).find(".//current_dc")
+        return dc.get("name") in (earlier or c.layout.nodes) and (dc.get("mixed_version") == "true") is bool(earlier)
+
+    wait_for(shows_the_releases, "crm_mon shows a DC of the oldest release, and whether the releases differ")
 
 
 def recorded_digests(c, name):
