@@ -187,6 +187,8 @@ class Dc:
         self.courier.send_due()
         self.commitments.follow_status()
         if self.scheduler.is_run_due and self._is_ready_to_schedule():
+            if self._member.election.yield_to_older(self.joins.confirmed_members()):
+                return
             self.startup.on_ready_to_schedule(self._member.subscription.version)
             self.scheduler.run(self._member.subscription.generation)
         self.alert_reviews.finish_step()

@@ -13,8 +13,8 @@ majorities always share a member, so there is no second DC while the first one l
 * If two nodes stand, as after a merge of partitions, the more recent member withdraws and releases its votes.
 * A crmd that has just started does not know how its predecessor voted. It asks all other members before it takes part.
 * During a rolling upgrade the node with the oldest feature set is the DC, because all nodes understand what it writes.
-  A DC hands over to an older node that joins. A DC that cannot read the CIB steps aside for a newer node. In a cluster
-  with remote nodes, release 0.1.0 ranks last (`FeatureSets.claim_precedence`).
+  A DC lets an older node join, and then hands over to it. A DC that cannot read the CIB steps aside for a newer node.
+  In a cluster with remote nodes, release 0.1.0 ranks last (`FeatureSets.claim_precedence`).
 * A DC that makes no progress gives way to another member (`dc.progress`). One whose crmd keeps restarting is passed
   over for the rest of the view.
 * A crmd that has been down for ABSENT_MS is not counted, because the votes for it died with it. This needs ccm's
@@ -158,10 +158,10 @@ class Election:
 
     # The candidate and the DC ----------------------------------------------------------------------------------------
 
-    def _stand_or_wait(self, preferred: str = "") -> None:
+    def _stand_or_wait(self, previous_dc: str = "") -> None:
         if self._fsm.has_terminated or self._role.dc_node:
             return
-        favourite = self._role.voted_for or self._ranking.favourite(preferred)
+        favourite = self._role.voted_for or self._ranking.favourite(previous_dc)
         if favourite == self._context.node:
             self._stand(self._role.term + 1)
             return
@@ -200,8 +200,7 @@ class Election:
         return 2 * sum(node in self._votes for node in nodes) > len(nodes)
 
     def on_vote(self, sender: str, vote: JoinRequest) -> None:
-        sets = self._feature_sets
-        sets.record(sender, vote.feature_set)
+        self._feature_sets.record(sender, vote.feature_set)
         if vote.view != self._membership.view_id:
             return
         if not self._role.is_contender:
@@ -212,8 +211,6 @@ class Election:
         self._votes[sender] = vote
         if not self._role.is_dc:
             self._count_votes()
-        elif sets.is_older(sender, self._context.node) and not vote.leaving and not self._ranking.is_skipped(sender):
-            self._hand_over(f"{sender} has an older feature set ({sets.of(sender)}, ours {sets.own})")
         else:
             self._on_change(JoinRequested(sender, vote))
 
@@ -222,6 +219,20 @@ class Election:
         is_current = refusal.view == self._membership.view_id and self._role.standing is Standing.CANDIDATE
         if is_current and refusal.term > self._role.term:
             self._stand(refusal.term + 1)
+
+    def yield_to_older(self, joined: Collection[str]) -> bool:
+        """Hand the DC role over if one of the `joined` members has an older release. Return True if it did.
+
+        The DC calls this in place of scheduling, when its members have the CIB. Of two nodes, a DC that has only just
+        started would win a fence race, and then lack quorum because it has not got its peer's CIB.
+        """
+        sets = self._feature_sets
+        for node in joined:
+            is_staying = node in self._votes and not self._votes[node].leaving
+            if is_staying and sets.is_older(node, self._context.node) and self._ranking.is_eligible(node):
+                self._hand_over(f"{node} has an older feature set ({sets.of(node)}, ours {sets.own})")
+                return True
+        return False
 
     def step_aside(self, reason: str) -> None:
         """Hand the DC role to a member of a newer release, if there is one.

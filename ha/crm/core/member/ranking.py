@@ -48,11 +48,13 @@ class Ranking:
         self._skipped, self._gives_way = set(), True
         return True
 
-    def favourite(self, preferred: str = "") -> str:
-        """Return the member that should stand, or "". `preferred` goes first among those with one feature set."""
+    def favourite(self, previous_dc: str = "") -> str:
+        """Return the member that should stand, or "". The previous DC stands again, and hands over later if it must."""
         best, members = "", self._membership.members
-        for node in (preferred, *members):
-            if node in members and self._is_eligible(node) and (not best or self._feature_sets.is_older(node, best)):
+        if previous_dc in members and self.is_eligible(previous_dc):
+            return previous_dc
+        for node in members:
+            if self.is_eligible(node) and (not best or self._feature_sets.is_older(node, best)):
                 best = node
         return best
 
@@ -62,7 +64,7 @@ class Ranking:
             return self._feature_sets.is_older(node, other)
         return self._membership.members.index(node) < self._membership.members.index(other)
 
-    def is_skipped(self, node: str) -> bool:
+    def _is_skipped(self, node: str) -> bool:
         return node in self._skipped or node in self._unstable
 
     def skip(self, node: str) -> None:
@@ -81,18 +83,23 @@ class Ranking:
         return favourite
 
     def step_aside(self) -> bool:
-        """Prefer members with a newer feature set for the rest of this view. Return False if there is none."""
+        """Prefer members with a newer feature set for the rest of this view. Return False if there is none.
+
+        A member that has handed the role to this node counts as skipped, so the newer ones get one more turn.
+        """
+        if not self._steps_aside:
+            self._skipped = {node for node in self._skipped if not self._feature_sets.is_older(self._node, node)}
         has_newer_member = self._has_newer_member()
         self._steps_aside |= has_newer_member
         return has_newer_member
 
-    def _is_eligible(self, node: str) -> bool:
+    def is_eligible(self, node: str) -> bool:
         if node == self._node:
-            if self._gives_way and any(map(self._is_eligible, self._membership.other_members)):
+            if self._gives_way and any(map(self.is_eligible, self._membership.other_members)):
                 return False
             return not self._shutdown.has_left and not (self._steps_aside and self._has_newer_member())
-        return not self.is_skipped(node) and not self._membership.is_reported_down(node)
+        return not self._is_skipped(node) and not self._membership.is_reported_down(node)
 
     def _has_newer_member(self) -> bool:
         members = self._membership.other_members
-        return any(self._feature_sets.is_older(self._node, node) and self._is_eligible(node) for node in members)
+        return any(self._feature_sets.is_older(self._node, node) and self.is_eligible(node) for node in members)
