@@ -36,8 +36,11 @@ def test_a_split_while_the_older_node_joins_leaves_the_service_running(layer, de
     cluster = after_a_stop_of_the_older_node(["n1", "n2"], layer)
     seen = len(cluster.world.trace)
     cluster.start_workers("n2")
-    while not any("(n1, n2)" in line.text for line in cluster.world.trace[seen:]):
-        cluster.world.run_for(1)
+
+    def has_no_common_view():
+        return not any("(n1, n2)" in line.text for line in cluster.world.trace[seen:])
+
+    assert cluster.world.run_while(has_no_common_view, 10_000, poll_ms=1)
     cluster.world.run_for(delay_ms)
     cluster.cut("n1", "n2")
     cluster.world.run_for(30_000)

@@ -64,9 +64,6 @@ class Ranking:
             return self._feature_sets.is_older(node, other)
         return self._membership.members.index(node) < self._membership.members.index(other)
 
-    def _is_skipped(self, node: str) -> bool:
-        return node in self._skipped or node in self._unstable
-
     def skip(self, node: str) -> None:
         self._skipped.add(node)
 
@@ -98,7 +95,7 @@ class Ranking:
             if self._gives_way and any(map(self.is_eligible, self._membership.other_members)):
                 return False
             return not self._shutdown.has_left and not (self._steps_aside and self._has_newer_member())
-        return not self._is_skipped(node) and not self._membership.is_reported_down(node)
+        return not (node in self._skipped or node in self._unstable or self._membership.is_reported_down(node))
 
     def _has_newer_member(self) -> bool:
         members = self._membership.other_members
