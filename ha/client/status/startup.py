@@ -61,7 +61,7 @@ def start_of(cluster: Cluster, state: State | None, peers: Nodes | None, *, is_p
         return None
     startup = state.startup
     if cluster.document.root.attrib and _was_read_too_early(cluster, state):
-        startup = replace(startup or Startup(has_quorum=cluster.quorate), reported=())
+        startup = replace(startup or Startup(), reported=())
     if startup is None:
         return None
     is_stale = any(node_key(name) not in startup.reported for name in online_members(cluster))

@@ -42,6 +42,12 @@ def test_a_cib_that_was_read_before_the_dc_corrected_it_does_not_count(version, 
     assert (start(replace(DC, version=version, first_version=first_version)) is not None) == is_starting
 
 
+def test_a_cib_that_was_read_too_early_is_no_proof_of_quorum():
+    assert view_of(cluster(), NOW).quorate
+    found = status(start=start(replace(DC, version=LATER, first_version=LATER)))
+    assert not found.quorum
+
+
 def test_the_former_dc_does_not_miss_its_engines():
     causes = tuple(error("worker-down", ["n1", worker], worker) for worker in ("pengine", "attrd"))
     found = status(start=start(State(request_id="", node="n1", fsm="S_STARTING", startup=Startup())), causes=causes)
