@@ -59,7 +59,7 @@ say begun
 PIP_NO_INDEX=1 PIP_FIND_LINKS={folder}/wheels make install || give_up "it cannot be installed"
 ha commands switch || give_up "the command names cannot be switched"
 say installed
-ha cluster init one --node alpha=127.0.0.1 || give_up "there is no configuration"
+ha cluster init one --profile default --node alpha=127.0.0.1 || give_up "there is no configuration"
 echo 'pair_deadline_ms 8000' >/etc/ha.d/rmd.cf
 systemctl enable --now heartbeat || {{ journalctl --no-pager --unit heartbeat; give_up "the node does not start"; }}
 say started

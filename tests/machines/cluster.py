@@ -23,7 +23,10 @@ from tests.machines.witness import Witness
 
 TIMEOUT_S = 120
 INSTALL = "apt-get install -y ./heartbeat-ha_*.deb"
-LAYER_OPTIONS = {"heartbeat": "--directive 'deadtime 5' --directive 'initdead 60'", "corosync": "--layer corosync"}
+LAYER_OPTIONS = {
+    "heartbeat": "--directive 'deadtime 5' --directive 'initdead 60'",
+    "corosync": "--layer corosync --profile default",
+}
 """All machines share a few processors, so they need more than the default deadtime."""
 COROSYNC_CONF = "/etc/corosync/corosync.conf"
 TOKEN_ROUNDS = 3

@@ -28,7 +28,7 @@ PAGE = REPOSITORY / "docs" / "tutorial.md"
 HOSTS = {"every node": ("n1", "n2", "n3"), "the libvirt host": ("n4",)}
 MOVING = ("virsh start", "ha node ")
 """The commands after which the page expects resources to move."""
-ON_COROSYNC = {"--profile vm": "--layer corosync"}
+ON_COROSYNC = {"init demo": "init demo --layer corosync"}
 VIRSH = f"""#!/bin/bash
 switch() {{
     exec 3<>/dev/tcp/{power_switch.ADDRESS}/{power_switch.PORT}

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import pytest
 
+from ha.admin.setup.times import VIRTUAL_DEADTIME_S
 from ha.lib.log_events import NodeDead
 from ha.lib.machine import Execute, Fence, Note
 from ha.sim.cluster import Cluster
@@ -218,6 +219,15 @@ def test_a_lie_has_no_effect_while_any_node_receives_packets():
         guests.cut("n3", other, both_ways=False)
     guests.run(10)
     assert guests.story.questions and guests.story.at == {}
+
+
+@pytest.mark.parametrize("phase_s", [0, 0.25, 0.5, 0.75, 0.95])
+def test_the_times_for_virtual_machines_outlast_a_pause_of_almost_six_seconds(phase_s):
+    guests = Guests(deadtime=str(VIRTUAL_DEADTIME_S))
+    guests.run(phase_s)
+    guests.pause("n3", 5.9)
+    guests.run(10)
+    assert guests.story.at == {}
 
 
 def test_a_suspended_machine_that_is_reported_as_off_is_fenced_before_anything_starts():

@@ -15,7 +15,8 @@ from tests.documents import REPOSITORY
 
 ROLE = REPOSITORY / "init/ansible/heartbeat_ha"
 make_plan = runpy.run_path(str(ROLE / "filter_plugins/heartbeat_ha_plan.py"))["plan"]
-failures = runpy.run_path(str(ROLE / "filter_plugins/heartbeat_ha_results.py"))["failures"]
+RESULTS = runpy.run_path(str(ROLE / "filter_plugins/heartbeat_ha_results.py"))
+failures = RESULTS["failures"]
 SURVEY = runpy.run_path(str(ROLE / "files/survey.py"))
 lines_of = SURVEY["lines_of"]
 NAMES = ["n1", "n2", "n3"]
@@ -57,6 +58,20 @@ def plan(*states, **settings):
 def test_empty_hosts_become_a_cluster():
     made = plan(EMPTY, EMPTY, EMPTY)
     assert (made["creates"], made["start"], made["add"], made["unnamed"]) == (True, [["n1"], ["n2", "n3"]], [], [])
+
+
+def test_without_a_profile_the_machines_decide_the_times_of_a_new_cluster():
+    assert "--profile" not in plan(EMPTY, EMPTY, profile="")["init"]
+    trials = [{"rc": 0, "stdout": f'{{"machine_kind": "{kind}"}}'} for kind in ("physical", "virtual", "physical")]
+    assert RESULTS["machine_options"]([*trials, {"skipped": True}]) == "--machine-kind=physical --machine-kind=virtual"
+
+
+@pytest.mark.parametrize(("profile", "lines"), [("default", []), ("vm", ["deadtime 7"]), ("vm", [])])
+def test_without_a_profile_an_existing_cluster_keeps_its_times(profile, lines):
+    ha_cf = render_ha_cf(NODES, NODES[0], lambda _: "eth0", "demo", profile, [*lines, "debug 1"])
+    nodes = [MEMBER | {"ha_cf": ha_cf.splitlines()}] * 3
+    assert plan(*nodes, profile="")["steps"] == {}
+    assert "differ in deadtime" in plan(*nodes, profile="", directives=["debug 1", "deadtime 9"])["refusals"][0]
 
 
 def test_a_finished_cluster_needs_nothing():

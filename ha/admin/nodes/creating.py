@@ -40,6 +40,7 @@ class Creation:
         self._units = NodeCopy((), enabled_units=units)
         found = on_all(lambda x: find_machine(shell, x, [(each,) for each in self._addresses[x]])[0], self._addresses)
         self.warnings = [text for node, each in found.items() for text in name_warnings(node, each, self._nodes)]
+        self.other_kinds = [each.kind for each in found.values()]
         self._unwritten = []
         for node, machine in found.items():
             owner = machine.newcomer or (machine.settings and machine.settings.identity)

@@ -20,6 +20,7 @@ from ha.admin.nodes.reading import HaCfFile, settings_of
 from ha.admin.nodes.requests import Addresses, Identity, Machine, Request
 from ha.admin.services import Services
 from ha.admin.setup.own import interface_of
+from ha.admin.setup.virtualization import machine_kind
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.corosync.io import conf
@@ -101,7 +102,8 @@ class Node(Server):
         held = tuple(each for each in request.addresses if is_own_address(each.host))
         is_running = self._services.is_running()
         machine = Machine(root.boot_id(), held, is_running, files, self._newcomer(), settings, mistake)
-        return replace(machine, sends_probes=True, host_name="" if root.prefix else os.uname().nodename)
+        host_name = "" if root.prefix else os.uname().nodename
+        return replace(machine, sends_probes=True, host_name=host_name, kind=machine_kind(root))
 
     def _install(self, request: requests.Install) -> list[str]:
         root, newcomer = self._root, self._newcomer()

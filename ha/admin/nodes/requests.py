@@ -11,6 +11,7 @@ from ha.admin.kit.peers import Peers
 from ha.admin.kit.shell import Shell
 from ha.admin.node_copy.model import NodeCopy
 from ha.admin.setup.plan import Address
+from ha.admin.setup.virtualization import MachineKind
 from ha.client.process.remote_shell import TIMEOUT_S
 from ha.rmd.io.mode import ClusterLayer
 
@@ -73,6 +74,7 @@ class Machine(Struct, frozen=True):
     """It serves SendProbes and AskFirewalls, which release 0.4.0 does not."""
     host_name: str = ""
     """Empty below a root directory, and from release 0.4.0."""
+    kind: MachineKind = "physical"
 
 
 class Route(Struct, frozen=True):

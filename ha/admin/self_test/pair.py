@@ -87,6 +87,7 @@ class Pair:
         found = on_all(lambda node: find_machine(shell, node, addresses[node])[0], self.names)
         if found[self.own].boot_id == found[self.other].boot_id:
             raise ClientError(Exit.USAGE, f"{self.own} and {self.other} are the same machine: ", "name two")
+        self.kinds = [each.kind for each in found.values()]
         self._described = self._peers.ask_all(dict.fromkeys(self.names, Describe()), Description)
         self.systems = {node: each.system for node, each in self._described.items()}
         if self._described[self.other].is_testing:

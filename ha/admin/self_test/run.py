@@ -51,7 +51,8 @@ POLL_S = 2
 
 class Settings(msgspec.Struct, frozen=True):
     layer: ClusterLayer
-    profile: str
+    profile: str | None
+    """None lets `ha cluster init` choose the times."""
     fencing: Path | None
     """The YAML file with the fence devices."""
     boot_timeout_s: float
@@ -120,9 +121,8 @@ class SelfTest:
         settings = self._settings
         nodes = (f"--node={each.name}={','.join(map(str, each.addresses))}" for each in self._pair.members)
         self._pair.prepare()
-        self._pair.ha(
-            "cluster", "init", CLUSTER, "--all", *nodes, "--layer", settings.layer, "--profile", settings.profile
-        )
+        profile = ["--profile", settings.profile] if settings.profile else []
+        self._pair.ha("cluster", "init", CLUSTER, "--all", *nodes, "--layer", settings.layer, *profile)
         return verdicts.units(self._observe())
 
     def _real_time(self) -> Outcome:

@@ -7,5 +7,5 @@
 * `own` finds this machine's interfaces, and adapts another node's ha.cf to them.
 * `placing` creates a set of files, all or none, without overwriting any.
 * `keys` generates keys.
-* `virtualization` detects virtual machines.
+* `virtualization` detects virtual machines and clouds, and `times` chooses the profile and deadtime for them.
 """

@@ -8,11 +8,8 @@ from collections.abc import Sequence
 
 from ha.admin.setup.plan import Node, PlanError, checked_ha_cf
 from ha.heartbeat.model.directives import REPLACED_ON_COROSYNC
-from ha.heartbeat.model.ha_cf import PROFILES
 
 KEY_BYTES = 256
-_TOKEN_MS = {"fast": 1000, "vm": PROFILES["vm"].deadtime_ms}
-"""The token timeout of a profile. The default profile keeps corosync's."""
 
 _CONF = """\
 # Cluster {name}. Written by `ha cluster init`; see corosync.conf(5). Keep this file the same on every node.
@@ -41,7 +38,7 @@ def new_key() -> bytes:
     return secrets.token_bytes(KEY_BYTES)
 
 
-def render_corosync_conf(nodes: Sequence[Node], name: str, profile: str) -> str:
+def render_corosync_conf(nodes: Sequence[Node], name: str, token_ms: int | None = None) -> str:
     """Return the cluster's corosync.conf. Raises PlanError for an address with a port."""
     entries = []
     for node_id, node in enumerate(nodes, start=1):
@@ -56,7 +53,7 @@ def render_corosync_conf(nodes: Sequence[Node], name: str, profile: str) -> str:
         entries.append("    node {\n" + "".join(f"        {line}\n" for line in lines) + "    }\n")
     return _CONF.format(
         name=name,
-        token=f"    token: {_TOKEN_MS[profile]}\n" if profile in _TOKEN_MS else "",
+        token=f"    token: {token_ms}\n" if token_ms else "",
         nodes="".join(entries),
         two_node="    two_node: 1\n" if len(nodes) == 2 else "",
     )

@@ -5,38 +5,41 @@ from __future__ import annotations
 
 import re
 from pathlib import Path
+from typing import Literal, TypeAlias
 
 from ha.lib import proc
+from ha.root import Root
 
-DMI_FILES = ("sys_vendor", "product_name", "bios_vendor", "chassis_asset_tag")
+MachineKind: TypeAlias = Literal["physical", "virtual", "cloud"]
+"""In the order of the pauses that are normal for them, from none to the longest."""
+
+DMI_FILES = ("sys_vendor", "product_name", "bios_vendor", "bios_version", "chassis_asset_tag")
 AZURE_ASSET_TAG = "7783-7084-3265-9085-8269-3286-77"
-PLATFORMS = {
-    "amazon ec2": "Amazon EC2", "google compute engine": "Google Compute Engine", AZURE_ASSET_TAG: "Azure",
-    "oraclecloud": "Oracle Cloud", "alibaba cloud": "Alibaba Cloud", "digitalocean": "DigitalOcean",
-    "openstack": "OpenStack", "vmware": "VMware", "virtualbox": "VirtualBox", "parallels": "Parallels",
-    "virtual machine": "Hyper-V", "hvm domu": "Xen", "bhyve": "bhyve", "qemu": "QEMU/KVM", "kvm": "QEMU/KVM",
-}  # fmt: skip
-"""Platform names by a word in the DMI tables. Clouds come first, because their tables may also name the hypervisor."""
-UNKNOWN = "a hypervisor"
+CLOUDS = (
+    "amazon", "google compute engine", AZURE_ASSET_TAG, "oraclecloud", "alibaba cloud", "digitalocean", "openstack",
+    "hetzner", "linode", "akamai", "vultr", "scaleway", "tencent cloud", "huaweicloud", "upcloud", "exoscale",
+)  # fmt: skip
+"""Words in the DMI tables of cloud instances. Those tables may also name the hypervisor."""
+HYPERVISORS = ("vmware", "virtualbox", "parallels", "virtual machine", "hvm domu", "bhyve", "qemu", "kvm")
 MAX_BYTES = 16_384
 """Enough for the first processor in /proc/cpuinfo."""
 
 
-def virtual_platform(system: Path = Path("/")) -> str:
-    """Return the name of the cloud or hypervisor that the system runs on, or "" on real hardware."""
+def machine_kind(root: Root) -> MachineKind:
+    """Return the kind of this machine. If the root directory has its own /sys, that one is examined."""
+    system = root.path("/") if root.path("/sys").is_dir() else Path("/")
     if "control_d" in _read(system / "proc/xen/capabilities"):
-        return ""  # Xen's dom0 is never paused or migrated
+        return "physical"  # Xen's dom0 is never paused or migrated
     dmi = "\n".join(_read(system / "sys/class/dmi/id" / name) for name in DMI_FILES).lower()
-    for word, platform in PLATFORMS.items():
-        if word in dmi:
-            return platform
-    if _read(system / "sys/hypervisor/type").strip() == "xen":
-        return "Xen"
+    if any(word in dmi for word in CLOUDS):
+        return "cloud"
+    if any(word in dmi for word in HYPERVISORS) or _read(system / "sys/hypervisor/type").strip() == "xen":
+        return "virtual"
     has_flag = re.search(r"^flags\s*:.*\bhypervisor\b", _read(system / "proc/cpuinfo"), re.MULTILINE)
     tree = system / "proc/device-tree"
     in_device_tree = _read(tree / "hypervisor/compatible") or "dummy-virt" in _read(tree / "compatible")
     is_s390_guest = "VM00 Control Program" in _read(system / "proc/sysinfo")
-    return UNKNOWN if has_flag or in_device_tree or is_s390_guest else ""
+    return "virtual" if has_flag or in_device_tree or is_s390_guest else "physical"
 
 
 def _read(path: Path) -> str:

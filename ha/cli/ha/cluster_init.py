@@ -7,6 +7,7 @@ import hashlib
 import os
 from collections.abc import Callable, Sequence
 from pathlib import Path
+from typing import get_args
 
 import click
 
@@ -22,7 +23,8 @@ from ha.admin.setup.keys import HEADER, new_keys
 from ha.admin.setup.own import interface_of
 from ha.admin.setup.placing import NewFile, cib_files
 from ha.admin.setup.plan import Node, PlanError
-from ha.admin.setup.virtualization import virtual_platform
+from ha.admin.setup.times import ChosenTimes, choose_times, describe_times
+from ha.admin.setup.virtualization import MachineKind, machine_kind
 from ha.cib.language.node_names import node_key
 from ha.cib.schema import load as load_schema
 from ha.cli.ha.cluster_files import (
@@ -48,7 +50,7 @@ from ha.client.exit_codes import Exit
 from ha.config.cluster_findings import fences
 from ha.heartbeat.io.udp import is_own_address
 from ha.heartbeat.model.authkeys import render
-from ha.heartbeat.model.ha_cf import PROFILES
+from ha.heartbeat.model.ha_cf import PROFILES, Profile
 from ha.heartbeat.model.ha_cf_parser import parse
 from ha.pe.view import view_of
 from ha.rmd.io.mode import ClusterLayer
@@ -57,7 +59,7 @@ from ha.root import Root
 
 @click.command(epilog=examples(
     "ha cluster init web --all --node alpha=192.0.2.11 --node beta=192.0.2.12",
-    "ha cluster init web --node alpha=192.0.2.11 --node beta=192.0.2.12 --profile vm --cib cluster.yaml",
+    "ha cluster init web --node alpha=192.0.2.11 --node beta=192.0.2.12 --cib cluster.yaml",
     "ha cluster init web --node alpha=192.0.2.11 --node beta=192.0.2.12 --layer corosync",
 ))  # fmt: skip
 @click.argument("name")
@@ -68,8 +70,11 @@ from ha.root import Root
 @click.option("--layer", type=click.Choice(["heartbeat", "corosync"]), default="heartbeat", show_default=True,
               help="The cluster layer. corosync must be installed on every node.")  # fmt: skip
 @click.option("--profile", type=click.Choice(list(PROFILES)),
-              help="How soon a silent node is declared dead: default 1 s, fast 150 ms, vm 15 s (for virtual "
-              "machines and clouds). On corosync it sets token: 3 s, 1 s, 15 s.")  # fmt: skip
+              help="How soon a silent node is declared dead: default 1 s, fast 150 ms, vm 15 s. On corosync it sets "
+              "token: 3 s, 1 s, 15 s. Without it or a deadtime, physical machines get 1 s, virtual ones 7 s, and "
+              "those in a cloud 15 s.")  # fmt: skip
+@click.option("--machine-kind", "other_kinds", type=click.Choice(get_args(MachineKind)), multiple=True, hidden=True,
+              help="The kind of another node. The Ansible role finds them out without ssh.")  # fmt: skip
 @click.option("--directive", "directives", multiple=True, metavar="LINE",
               help="A further line of ha.cf, such as 'bcast eth1' or 'deadtime 3'.")  # fmt: skip
 @click.option("--cib", "cib_file", type=click.Path(path_type=Path, exists=True, dir_okay=False),
@@ -80,9 +85,9 @@ from ha.root import Root
 @force_option
 @timeout_option
 def init(
-    name: str, nodes: Sequence[str], everywhere: bool, layer: ClusterLayer, profile: str | None,
-    directives: Sequence[str], cib_file: Path | None, self_name: str | None, prefix: str | None, dry_run: bool,
-    force: bool, timeout: float,
+    name: str, nodes: Sequence[str], everywhere: bool, layer: ClusterLayer, profile: Profile | None,
+    other_kinds: Sequence[MachineKind], directives: Sequence[str], cib_file: Path | None, self_name: str | None,
+    prefix: str | None, dry_run: bool, force: bool, timeout: float,
 ) -> None:  # fmt: skip
     """Create cluster NAME, and with --all start it on all nodes.
 
@@ -90,7 +95,7 @@ def init(
     Debian's example corosync.conf, and those of a node whose own cluster moves from corosync to the built-in layer.
 
     With --all, the command returns when all nodes run and have quorum. If it is interrupted, run it again. Without
-    --all, it only writes the files of this node.
+    --all, it only writes the files of this node, and only this machine decides the times.
     """
     if everywhere and force:
         raise PlanError("--all works only on empty machines: ", "leave out --force, and first run: ha cluster destroy")
@@ -102,22 +107,25 @@ def init(
     members = tuple(plan.read_node(text) for text in nodes)
     plan.check_nodes(members)
     own = _own_node(members, self_name or plan.name_among([node.name for node in members], root.node_name()))
-    if layer == "corosync":
-        ha_cf = corosync.render_ha_cf(name, profile or "default", directives)
-        conf = corosync.render_corosync_conf(members, name, profile or "default")
-        files = corosync_files(root, conf, corosync.new_key())
-    else:
-        ha_cf = plan.render_ha_cf(members, own, interface_of, name, profile or "default", directives)
-        files = [authkeys_file(root, HEADER + render(new_keys()))]
+    kinds = [machine_kind(root), *other_kinds]
+    ha_cf = _render_ha_cf(name, members, own, layer, choose_times(kinds, layer, profile, directives), directives)
     initial = _read(root, cib_file, members)
     cib = plan.first_cib(name, initial.xml.decode(), load_schema(), members)
     of_directives = parse(ha_cf, "ha.cf").warnings if directives else ()
     for warning in (*of_directives, *initial.warnings):
         terminal.warn(warning)
     keeps_cib = force and cib_file is None and os.path.exists(root.cib_dir / "cib.xml")
-    files = [*([] if keeps_cib else cib_files(root, cib)), *files, *node_files(root, own.name, ha_cf)]
     configured = view_of(cib, 0)
     lacks_fencing = not keeps_cib and configured.fencing_enabled and not fences(configured)
+
+    def files_for(found_kinds: Sequence[MachineKind]) -> tuple[list[NewFile], ChosenTimes]:
+        chosen = choose_times([*kinds, *found_kinds], layer, profile, directives)
+        files = [
+            *([] if keeps_cib else cib_files(root, cib)),
+            *_layer_files(root, name, members, layer, chosen),
+            *node_files(root, own.name, _render_ha_cf(name, members, own, layer, chosen, directives)),
+        ]
+        return files, chosen
 
     def store_secrets() -> None:
         if initial.secrets:
@@ -126,25 +134,56 @@ def init(
     if everywhere:
         arguments = hashlib.sha256(repr((name, members, layer, ha_cf, initial.xml)).encode()).hexdigest()
         links = links_of(members, layer, parse(ha_cf, "ha.cf").udpport)
-        _create_all(root, name, members, own, layer, links, files, arguments, store_secrets, timeout, dry_run=dry_run)
+        _create_all(
+            root, name, members, own, layer, links, files_for, arguments, store_secrets, timeout, dry_run=dry_run
+        )
         if lacks_fencing and not dry_run:
             terminal.line("Next, add a fence device: until then no resource is started.")
     else:
+        files, times = files_for(())
+        _show_times(times, layer)
         write_files(root, files, dry_run, force)
         if not dry_run:
             store_secrets()
             click.echo(f"{own.name} is the first node of cluster {name}{', and keeps its CIB' * keeps_cib}. Next:")
             _show_next_steps(root, members, own, layer, lacks_fencing=lacks_fencing)
-    if layer == "heartbeat" and profile is None and "deadtime" not in parse(ha_cf, "ha.cf").parameters:
-        late = "every ha.cf while the cluster is stopped" if everywhere else f"{root.ha_cf} before other nodes join"
-        _suggest_vm_profile(root, "add --profile vm" if dry_run else f"write 'profile vm' in {late}")
+
+
+def _render_ha_cf(
+    name: str, members: Sequence[Node], own: Node, layer: ClusterLayer, times: ChosenTimes, directives: Sequence[str]
+) -> str:
+    lines = [*times.directives, *directives]
+    try:
+        if layer == "corosync":
+            return corosync.render_ha_cf(name, times.profile, lines)
+        return plan.render_ha_cf(members, own, interface_of, name, times.profile, lines)
+    except PlanError as error:
+        if times.machine_kind in (None, "physical"):
+            raise
+        text = f"{error}\nha.cf has the {describe_times(times, layer)}. "
+        raise PlanError(text, "If a directive needs other times, add --profile") from error
+
+
+def _layer_files(
+    root: Root, name: str, members: Sequence[Node], layer: ClusterLayer, times: ChosenTimes
+) -> list[NewFile]:
+    """Return new keys, and on corosync its configuration."""
+    if layer == "corosync":
+        return corosync_files(root, corosync.render_corosync_conf(members, name, times.token_ms), corosync.new_key())
+    return [authkeys_file(root, HEADER + render(new_keys()))]
 
 
 def _create_all(
     root: Root, name: str, members: Sequence[Node], own: Node, layer: ClusterLayer, links: Sequence[Link],
-    files: list[NewFile], arguments: str, store_secrets: Callable[[], None], timeout_s: float, *, dry_run: bool,
+    files_for: Callable[[Sequence[MachineKind]], tuple[list[NewFile], ChosenTimes]], arguments: str,
+    store_secrets: Callable[[], None], timeout_s: float, *, dry_run: bool,
 ) -> None:  # fmt: skip
-    """Write `files` here, and finish the cluster. `arguments` tells an interrupted run of this command from others."""
+    """Write this node's files, and finish the cluster.
+
+    `files_for` gets the kinds of the other machines, which change only the times in the files. `arguments` tells an
+    interrupted run of this command from others.
+    """
+    files, _ = files_for(())
     shell, names = shell_of(root, own.name, "init --all"), [each.name for each in members]
     record = Unfinished(root, "init", own.name)
     with (
@@ -165,6 +204,8 @@ def _create_all(
             ports = PortTest(shell, links, announce)
             terminal.warn(*work.warnings, *ports.warnings())
         json_answer.add_fields(nodes=names)
+        files, times = files_for(work.other_kinds)
+        _show_times(times, layer)
         if not has_begun:
             if not dry_run:
                 record.begin(arguments=arguments)
@@ -194,16 +235,10 @@ def _show_next_steps(root: Root, members: Sequence[Node], own: Node, layer: str,
     click.echo(f"fingerprint of the invitation: {fingerprint}")
 
 
-def _suggest_vm_profile(root: Root, remedy: str) -> None:
-    """Suggest `profile vm` on a virtual machine. If the root directory has its own /sys, that one is examined."""
-    platform = virtual_platform(root.path("/") if root.path("/sys").is_dir() else Path("/"))
-    if platform:
-        text = (
-            f"this machine runs on {platform}, which may pause it for several seconds. The default profile "
-            f"fences a node after 1 s of silence. To wait {PROFILES['vm'].deadtime_ms // 1000} s, {remedy}."
-        )
-        json_answer.add_warning(text)
-        click.echo(f"note: {text}", err=True)  # scripts take the fingerprint from the end of standard output
+def _show_times(times: ChosenTimes, layer: ClusterLayer) -> None:
+    if text := describe_times(times, layer):
+        json_answer.add_fields(machine_kind=times.machine_kind, times=text)
+        terminal.line(text)
 
 
 def _own_node(members: Sequence[Node], name: str) -> Node:

@@ -15,7 +15,7 @@ from ha.admin.self_test.run import Check, SelfTest, Settings
 from ha.admin.self_test.verdicts import Result
 from ha.admin.setup import plan
 from ha.admin.setup.plan import Node, PlanError
-from ha.admin.setup.virtualization import virtual_platform
+from ha.admin.setup.times import choose_times, describe_times
 from ha.cli.ha.changing import ask_to_go_ahead
 from ha.cli.ha.conventions import Duration, examples, root_option
 from ha.cli.ha.node_shell import shell_of, timeout_option
@@ -24,7 +24,7 @@ from ha.client import configuration
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.config.form.tree import Form
-from ha.heartbeat.model.ha_cf import PROFILES
+from ha.heartbeat.model.ha_cf import PROFILES, Profile
 from ha.rmd.io.mode import ClusterLayer
 from ha.root import Root
 
@@ -43,7 +43,7 @@ _SECTIONS = {"fencing", "options"}
 @click.option("--layer", type=click.Choice(["heartbeat", "corosync"]), default="heartbeat", show_default=True,
               help="The cluster layer. corosync must be installed on both machines.")  # fmt: skip
 @click.option("--profile", type=click.Choice(list(PROFILES)),
-              help="How soon a silent node is declared dead (default: vm on a virtual machine).")  # fmt: skip
+              help="How soon a silent node is declared dead (default: as for `ha cluster init`).")  # fmt: skip
 @click.option("--yes", "-y", is_flag=True, help="Do not ask.")
 @click.option("--dry-run", is_flag=True, help="Check the machines and the file, and change nothing.")
 @click.option("--boot-timeout", type=Duration(), default="15min", show_default=True,
@@ -51,8 +51,8 @@ _SECTIONS = {"fencing", "options"}
 @timeout_option
 @root_option
 def self_test(
-    nodes: Sequence[str], fencing: Path | None, layer: ClusterLayer, profile: str | None, yes: bool, dry_run: bool,
-    boot_timeout: float, timeout: float, root: Root,
+    nodes: Sequence[str], fencing: Path | None, layer: ClusterLayer, profile: Profile | None, yes: bool,
+    dry_run: bool, boot_timeout: float, timeout: float, root: Root,
 ) -> None:  # fmt: skip
     """Test Heartbeat on two empty machines, with a temporary cluster.
 
@@ -68,7 +68,7 @@ def self_test(
     _check_members(members, shell.own)
     if fencing is not None:
         _check_fencing_file(root, fencing, members)
-    settings = Settings(layer, profile or ("vm" if virtual_platform(Path("/")) else "default"), fencing, boot_timeout)
+    settings = Settings(layer, profile, fencing, boot_timeout)
     with ClientError.wrapping(OSError, Exit.IO_ERROR), only_self_test(root):
         with terminal.progress("checking the machines"):
             pair = Pair(shell, members, timeout)
@@ -78,8 +78,11 @@ def self_test(
         effects += [f"cuts the power of {pair.other} without a shutdown"] * (fencing is not None)
         if effects and not yes and not dry_run:
             ask_to_go_ahead(", and ".join(effects))
-        json_answer.add_fields(layer=layer, profile=settings.profile, machines=pair.systems)
-        terminal.heading(f"Self-test with the cluster layer {layer} and the profile {settings.profile}")
+        times = choose_times(pair.kinds, layer, profile)
+        json_answer.add_fields(layer=layer, profile=times.profile, machines=pair.systems)
+        terminal.heading(f"Self-test with the cluster layer {layer} and the profile {times.profile}")
+        if chosen := describe_times(times, layer):
+            terminal.line(chosen)
         for node, system in pair.systems.items():
             terminal.line(f"{node}: {_described(system)}")
         if dry_run:

@@ -76,7 +76,7 @@ def hidden_in(text):
 def start_node():
     Path("/run/cluster.yaml").write_text(CONFIGURATION)
     output("root", "useradd -M -N -g haclient limited && useradd -M -N -g haclient auditor; mkdir -m 1777 /run/reports")
-    output("root", "ha cluster init own --node solo=127.0.0.1 --self solo --cib /run/cluster.yaml")
+    output("root", "ha cluster init own --profile default --node solo=127.0.0.1 --self solo --cib /run/cluster.yaml")
     with open("/etc/ha.d/ha.cf", "a") as ha_cf:
         ha_cf.write("logfile /var/log/ha-log\n")
     subprocess.run(["rmd"], check=True)

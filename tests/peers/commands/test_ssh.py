@@ -19,7 +19,7 @@ def machines() -> Iterator[Machines]:
     """alpha is the first node of a cluster, and can be reached by ssh."""
     with bare_machines() as made:
         nodes = [word for name in ("alpha", "beta") for word in ("--node", f"{name}={made.address(name)}")]
-        done = made.type("alpha", "ha", "cluster", "init", "trial", *nodes, "--self", "alpha")
+        done = made.type("alpha", "ha", "cluster", "init", "trial", *nodes, "--profile=default", "--self", "alpha")
         assert done.returncode == 0, done.stderr
         with ssh_to(made.folder / "ssh", "alpha", made.root("alpha")) as made.path:
             yield made

@@ -50,7 +50,7 @@ def test_a_cluster_from_init_and_join_runs_and_keeps_its_layer():
             stack.install_tools(host)
             host.write(CONF, EXAMPLE)
         nodes = f"--node n1={first.address} --node beta={second.address}"
-        fingerprint = first.run(f"ha cluster init web --layer corosync {nodes}").stdout.split()[-1]
+        fingerprint = first.run(f"ha cluster init web --layer corosync --profile default {nodes}").stdout.split()[-1]
         second.run(f"ha cluster join - --fingerprint {fingerprint}", input=first.run("ha cluster invite").stdout)
         second.run(f"rm /etc/ha.d/nodeinfo {HA_CF}")  # corosync.conf alone, and found by its address
         for host in lab:

@@ -48,7 +48,16 @@ def assert_unprivileged(pid):
 
 def start_node_with_an_incident():
     Path("/run/cluster.yaml").write_text(CONFIGURATION)
-    ha("cluster", "init", "own", "--node", "solo=127.0.0.1", "--self", "solo", "--cib", "/run/cluster.yaml")
+    ha(
+        "cluster",
+        "init",
+        "own",
+        "--profile=default",
+        "--node=solo=127.0.0.1",
+        "--self=solo",
+        "--cib",
+        "/run/cluster.yaml",
+    )
     subprocess.run(["rmd"], check=True)
     ha("cluster", "start")
     subprocess.run(["crm_resource", "--fail", "--resource", "app", "--node", "solo"], check=True)

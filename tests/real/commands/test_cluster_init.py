@@ -39,7 +39,7 @@ def test_three_machines_become_a_cluster_and_run_a_service(machines: Machines) -
     first, *others = NAMES
     (machines.folder / "first.xml").write_text(CONFIGURATION.format(folder=machines.folder))
     nodes = [word for name in NAMES for word in ("--node", f"{name}={machines.address(name)}")]
-    made = machines.type(first, "ha", "cluster", "init", "trial", *nodes, "--self", first,
+    made = machines.type(first, "ha", "cluster", "init", "trial", *nodes, "--self", first, "--profile=default",
                          "--cib", str(machines.folder / "first.xml"))  # fmt: skip
     assert made.returncode == 0, made.stderr
     asked = machines.type(first, "ha", "cluster", "invite")

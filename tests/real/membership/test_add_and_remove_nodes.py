@@ -28,7 +28,7 @@ def machines() -> Iterator[Machines]:
         first = NAMES[0]
         (made.folder / "first.xml").write_text(CONFIGURATION)
         nodes = [word for name in NAMES for word in ("--node", f"{name}={made.address(name)}")]
-        done = made.type(first, "ha", "cluster", "init", "trial", *nodes, "--self", first,
+        done = made.type(first, "ha", "cluster", "init", "trial", *nodes, "--self", first, "--profile=default",
                          "--cib", str(made.folder / "first.xml"))  # fmt: skip
         assert done.returncode == 0, done.stderr
         for name in NAMES[1:]:
@@ -93,7 +93,7 @@ def test_a_cluster_of_one_node_grows_without_a_change_of_its_ha_cf() -> None:
     with bare_machines() as made:
         (made.folder / "first.xml").write_text(CONFIGURATION)
         done = made.type("alpha", "ha", "cluster", "init", "trial", "--node", f"alpha={made.address('alpha')}",
-                         "--self", "alpha", "--cib", str(made.folder / "first.xml"))  # fmt: skip
+                         "--self=alpha", "--profile=default", "--cib", str(made.folder / "first.xml"))  # fmt: skip
         assert done.returncode == 0, done.stderr
         made.start("alpha")
         join(made, "beta", "--new")

@@ -105,6 +105,13 @@ def test_no_machine_is_written_if_one_is_not_empty(machines):
     assert world.files() == before
 
 
+def test_the_kinds_of_the_other_machines_are_known_before_one_is_written(machines):
+    world = machines(3)
+    for name, vendor in (("n2", "Dell Inc."), ("n3", "Amazon EC2")):
+        world[name].write("/sys/class/dmi/id/sys_vendor", vendor)
+    assert Creation(world, "web", world.members, world.layer, 1, has_begun=True).other_kinds == ["physical", "cloud"]
+
+
 def test_a_node_that_fails_the_drill_stays_in_standby_and_is_not_fenced(machines):
     world = machines(3).create()
     world.obstacles["drill"].append("nginx is not installed on n4")

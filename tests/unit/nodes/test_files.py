@@ -75,7 +75,7 @@ def test_ha_cf_is_edited_however_it_was_saved_and_stays_a_link(tmp_path, saved):
 
 def conf_of(count, quorum=None):
     nodes = [plan.read_node(f"n{number}=192.0.2.{number},198.51.100.{number}") for number in range(1, count + 1)]
-    text = corosync.render_corosync_conf(nodes, "web", "default")
+    text = corosync.render_corosync_conf(nodes, "web")
     return (
         text if quorum is None else text.replace("    two_node: 1\n", "").replace("quorum {", f"quorum {{\n{quorum}")
     ).encode()

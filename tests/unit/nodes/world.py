@@ -223,7 +223,7 @@ class World:
     def _write_first_node(self):
         self.members, first = [plan.read_node(f"{name}={address_of(name)}") for name in self.listed], self["n1"]
         if self.is_corosync:
-            text = corosync.render_corosync_conf(self.members, "web", "default")
+            text = corosync.render_corosync_conf(self.members, "web")
             first.write("/etc/corosync/corosync.conf", text)
             first.write("/etc/corosync/authkey", "first" * 50, 0o400)
             first.write("/etc/ha.d/ha.cf", "cluster_layer corosync\n")

@@ -201,7 +201,7 @@ class CorosyncCluster(Cluster):
         nodes = [plan.read_node(f"{name}=192.0.2.{number}") for number, name in enumerate(names, start=1)]
         for name in names:
             self.write(name, "/etc/ha.d/ha.cf", "cluster_layer corosync\n")
-            self.write(name, "/etc/corosync/corosync.conf", corosync.render_corosync_conf(nodes, "web", "default"))
+            self.write(name, "/etc/corosync/corosync.conf", corosync.render_corosync_conf(nodes, "web"))
             self.write(name, "/etc/corosync/authkey", "first" * 50)
             self.boot(name)
 

@@ -6,7 +6,7 @@ heartbeat_ha_extra_packages: [resource-agents, fence-agents]
 heartbeat_ha_config: ""
 heartbeat_ha_merge: false
 heartbeat_ha_layer: heartbeat
-heartbeat_ha_profile: default
+heartbeat_ha_profile: ""
 heartbeat_ha_directives: []
 heartbeat_ha_node_name: ""
 heartbeat_ha_addresses: ["{{ ansible_host | default(inventory_hostname) }}"]

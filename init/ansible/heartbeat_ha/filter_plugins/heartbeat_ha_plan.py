@@ -110,11 +110,12 @@ def _differences(host: Host, first: Host) -> Iterator[str]:
     wanted = {**host.settings, "node_name": host.name}
     actual = {"layer": host.layer, "profile": host.last("profile", "default").lower(), "node_name": host.own_name}
     for key, value in actual.items():
-        if value != wanted[key]:
+        if wanted[key] and value != wanted[key]:
             yield f"{host.label}: heartbeat_ha_{key} is {wanted[key]}, but the node has {value}. {BY_HAND}"
     directives = _words(wanted["directives"])
     lacking = {words[0] for words in directives if words not in host.ha_cf}
-    extra = {words[0] for words in host.ha_cf if words not in directives and words[0] not in GENERATED}
+    generated = GENERATED if wanted["profile"] else (*GENERATED, "deadtime")  # `ha cluster init` may have chosen one
+    extra = {words[0] for words in host.ha_cf if words not in directives and words[0] not in generated}
     if names := ", ".join(sorted(lacking | extra)):  # The values are left out, because they can hold a password.
         yield f"{host.label}: heartbeat_ha_directives and ha.cf differ in {names}. {BY_HAND}"
 
@@ -226,7 +227,8 @@ def _actions(hosts: Sequence[Host]) -> dict[str, Any]:
     # The nodes that have the CIB start first, so that empty ones do not form a majority without it.
     stopped = [label for label in lists["stopped"] if label not in lists["add"]]
     later = [label for label in stopped if label in lists["empty"] and label != first.label]
-    init = [str(settings["cluster_name"]), f"--layer={settings['layer']}", f"--profile={settings['profile']}"]
+    init = [str(settings["cluster_name"]), f"--layer={settings['layer']}"]
+    init += [f"--profile={settings['profile']}"] if settings["profile"] else []
     init += [f"--directive={line}" for line in _lines(settings["directives"])]
     init += [f"--node={host.name}={host.address_list}" for host in hosts]
     steps = {host.label: list(_steps(host, lists, host is first)) for host in hosts}

@@ -4,7 +4,8 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Collection, Mapping
+import shlex
+from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import Any
 
 Result = Mapping[str, Any]
@@ -28,6 +29,16 @@ def failures(results: Mapping[str, Result], accepted: Collection[int]) -> list[s
     return [f"{host}: {line}" for host, error in errors.items() if error for line in error["text"].splitlines()]
 
 
+def machine_options(results: Iterable[Result]) -> str:
+    """Return the options that give `ha cluster init` the kinds of machine which its trials on the hosts have found."""
+    kinds = {answer(result).get("machine_kind") for result in results}
+    return shlex.join(sorted(f"--machine-kind={kind}" for kind in kinds if kind))
+
+
 class FilterModule:
     def filters(self) -> dict[str, Callable[..., Any]]:
-        return {"heartbeat_ha_answer": answer, "heartbeat_ha_failures": failures}
+        return {
+            "heartbeat_ha_answer": answer,
+            "heartbeat_ha_failures": failures,
+            "heartbeat_ha_machine_options": machine_options,
+        }

@@ -35,10 +35,10 @@ argument_specs:
         choices: [heartbeat, corosync]
         default: heartbeat
       heartbeat_ha_profile:
-        description: How soon a silent node is declared dead.
+        description: How soon a silent node is declared dead. Without it, a new cluster gets the times for its machines.
         type: str
-        choices: [default, fast, vm]
-        default: default
+        choices: ["", default, fast, vm]
+        default: ""
       heartbeat_ha_directives:
         description: Further lines of ha.cf. An entry can have several lines.
         type: list

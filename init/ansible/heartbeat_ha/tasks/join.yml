@@ -3,7 +3,14 @@
   vars:
     _ha_title: Create the cluster
     _ha_here: "{{ _ha_is_first and _ha_plan.creates }}"
-    _ha_run: "{{ _ha }} cluster init {{ _ha_plan.init }} --self {{ _ha_plan.names[inventory_hostname] | quote }}"
+    _ha_run: >-
+      {{ _ha }} cluster init {{ _ha_plan.init }} {{ _ha_machines }}
+      --self {{ _ha_plan.names[inventory_hostname] | quote }}
+
+- name: Show the times that were chosen
+  ansible.builtin.debug:
+    msg: "{{ _ha_answer.times }}"
+  when: _ha_answer.times is defined
 
 # A node probes the resources when it starts, and needs their secrets for that. The invitation of release 0.3.0
 # lacks them.
