@@ -201,7 +201,7 @@ DEVICES = "fencing: {devices: {power: {agent: fence_playground, params: {socket:
     ],
 )
 def test_no_check_begins_without_consent_and_valid_input(root, monkeypatch, arguments, text, remains, code, words):
-    found = SimpleNamespace(other="n2", systems=pair(RHEL), with_remains=remains)  # cannot run a check
+    found = SimpleNamespace(other="n2", systems=pair(RHEL), with_remains=remains, kinds=["virtual"])  # cannot run
     monkeypatch.setattr(command, "Pair", lambda *_: found)
     monkeypatch.setattr(command, "shell_of", lambda *_: Shell(root, "n1"))
     write(root, "/fencing.yaml", text)
