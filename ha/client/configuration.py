@@ -46,7 +46,6 @@ from ha.config.form.export import EXPORTED_SECTIONS
 from ha.config.form.merging import Merged
 from ha.config.form.reading import read_form
 from ha.config.form.tree import Form
-from ha.config.validation.earlier_releases import as_in_a_file
 from ha.config.validation.finding import Finding
 from ha.config.validation.operations import omitted_monitors
 from ha.config.validation.validator import validate
@@ -155,8 +154,8 @@ def merge_form(
             merged.configuration, catalog, before, nodes=nodes, offline=offline, node_addresses=addresses
         )
         findings += omitted_monitors(merged.configuration, before)
-    is_whole_export = is_initial and all(name in form.sections for name in EXPORTED_SECTIONS)
-    findings = [as_in_a_file(each, is_whole_export=is_whole_export) for each in findings]
+    if is_initial and all(name in form.sections for name in EXPORTED_SECTIONS):
+        findings = [msgspec.structs.replace(each, severity="warning") for each in findings]
     if form.is_remote and not for_writing:
         findings = [each for each in findings if MASK not in each.value]
     if errors := [each for each in findings if each.severity == "error"]:

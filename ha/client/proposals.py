@@ -200,13 +200,11 @@ class Proposer:
     def _check(self, configuration: Element) -> tuple[str, ...]:
         # Imported here, because verbs such as standby, stop and move validate nothing.
         from ha.client.source.cluster_layer import node_addresses
-        from ha.config.validation.earlier_releases import as_in_a_command
         from ha.config.validation.validator import validate
 
         before = self.before.find("configuration")
         offline, addresses = not changes.is_live(), node_addresses(self.root)
         findings = validate(configuration, self.catalog, before, offline=offline, node_addresses=addresses)
-        findings = list(map(as_in_a_command, findings))
         if errors := [each for each in findings if each.severity == "error"]:
             refusal = InvalidChange(Exit.CONFIGURATION, "\n".join(map(str, errors)))
             refusal.findings = errors

@@ -18,10 +18,6 @@ PACKAGE = Path(ha.__file__).parent
 TABLE = "cib/language/options.py"
 SAME_WORD = {
     "cib/model/pacemaker_syntax/table.py": {"remove-after-stop"},
-    "config/validation/earlier_releases.py": {
-        "crmd-finalization-timeout", "crmd-integration-timeout", "fence-absent-peer", "fencing-max-attempts",
-        "fencing-reaction", "fencing-watchdog-timeout",
-    },
     "config/without_effect.py": {"stonith-timeout"},
     "cli/render/monitor/xml_report.py": {
         "maintenance-mode", "no-quorum-policy", "stonith-enabled", "stop-all-resources", "symmetric-cluster",

@@ -61,8 +61,6 @@ class MetaAttribute(Struct, frozen=True):
     default: str
     """Empty if there is none, or if it depends on the resource."""
     meaning: str
-    since: tuple[int, int] = (0, 2)
-    """The first release that knew the name. Validation began with 0.2, and what a release accepted may only warn."""
     is_offered: bool = True
     """For a resource: the console's form and `crm_resource --list-options` have it, if they cover its topic."""
     is_usual: bool = False

@@ -2,8 +2,8 @@
 """The table of meta attributes: those of resources, of operations and of alerts.
 
 Validation, the YAML form, the conversion for Pacemaker, the console's forms and `crm_resource --list-options` read it,
-and so does the scheduler for what it sends to lrmd. To add an attribute, add a row whose `since` is the next release,
-and write the code that acts on it. `python -m tests.unit.form.attributes_page` then adds it to the manual.
+and so does the scheduler for what it sends to lrmd. To add an attribute, add a row and write the code that acts on it.
+`python -m tests.unit.form.attributes_page` then adds it to the manual.
 """
 
 from __future__ import annotations
@@ -96,7 +96,7 @@ RESOURCE_META = _table(
         "requires-link", Topic.PLACEMENT, _LINK, "",
         "Avoid a node on which this network interface has no carrier: a name, or auto for the interface that leads to"
         " the parameter ip",
-        since=(0, 4), is_yaml_key=True, loss=_NO_LINK,
+        is_yaml_key=True, loss=_NO_LINK,
     ),
     MetaAttribute(
         "migration-threshold", Topic.FAILURES, _SCORE, "INFINITY",
@@ -115,7 +115,7 @@ RESOURCE_META = _table(
     MetaAttribute(
         "detect-power-off", Topic.FENCE_DEVICE, _BOOLEAN, "false",
         "Ask this fence device whether a silent node is off",
-        since=(0, 3), loss=_NO_DETECTION,
+        loss=_NO_DETECTION,
     ),
     MetaAttribute(
         "provides", Topic.FENCE_DEVICE, _TEXT, "",
@@ -165,48 +165,44 @@ RESOURCE_META = _table(
     MetaAttribute(
         "check-http", Topic.CHECK, _TEXT, "",
         "A URL that must answer, such as http://127.0.0.1:8080/ready",
-        since=(0, 3), is_usual=True, loss=_NO_CHECK,
+        is_usual=True, loss=_NO_CHECK,
     ),
     MetaAttribute(
         "check-tcp", Topic.CHECK, _TEXT, "",
         "HOST:PORT that must accept a connection",
-        since=(0, 3), is_usual=True, loss=_NO_CHECK,
+        is_usual=True, loss=_NO_CHECK,
     ),
     MetaAttribute(
         "check-command", Topic.CHECK, _TEXT, "",
         "The name of a program in /etc/ha.d/check.d that must succeed",
-        since=(0, 3), is_usual=True, loss=_NO_CHECK,
+        is_usual=True, loss=_NO_CHECK,
     ),
     MetaAttribute(
         "check-host", Topic.CHECK, _TEXT, "",
         "The name for the Host header and for TLS: by default that of the URL",
-        since=(0, 4),
     ),
     MetaAttribute(
         "check-status", Topic.CHECK, _TEXT, "",
         "The HTTP statuses that pass, such as 200,401: by default 200 to 399",
-        since=(0, 4),
     ),
-    MetaAttribute("check-timeout", Topic.CHECK, _CHECK_DURATION, "5s", "How long one attempt may take", since=(0, 3)),
+    MetaAttribute("check-timeout", Topic.CHECK, _CHECK_DURATION, "5s", "How long one attempt may take"),
     MetaAttribute(
         "check-failures", Topic.CHECK, _CHECK_COUNT, "3",
         "Failures in a row that fail the monitor",
-        since=(0, 3),
     ),
     MetaAttribute(
         "preflight-command", Topic.PREFLIGHT, _TEXT, "",
         "The name of a program in /etc/ha.d/check.d that must succeed",
-        since=(0, 4), loss=_NO_DRILL,
+        loss=_NO_DRILL,
     ),
     MetaAttribute(
         "preflight-same", Topic.PREFLIGHT, _TEXT, "",
         "Files or folders that must be equal on all nodes, separated by spaces",
-        since=(0, 4), loss=_NO_DRILL,
+        loss=_NO_DRILL,
     ),
     MetaAttribute(
         "preflight-timeout", Topic.PREFLIGHT, _CHECK_DURATION, "20s",
         "The program's time limit",
-        since=(0, 4),
     ),
     MetaAttribute("ordered", Topic.GROUP, _BOOLEAN, "", "Start the members or instances one after the other"),
     MetaAttribute("collocated", Topic.GROUP, _BOOLEAN, "true", "Run all members on one node"),
@@ -236,7 +232,7 @@ RESOURCE_META = _table(
         "In an order of clones, wait only for the instance on the same node",
     ),
     MetaAttribute("external-ip", Topic.INTERNAL, _TEXT, "", "The address of a bundle's replica"),
-    MetaAttribute("trial", Topic.INTERNAL, _TEXT, "", "Marks a resource that is on trial", since=(0, 3)),
+    MetaAttribute("trial", Topic.INTERNAL, _TEXT, "", "Marks a resource that is on trial"),
     MetaAttribute(
         "restart-type", Topic.INTERNAL, _TEXT, "",
         "Has no effect",
@@ -271,7 +267,7 @@ OPERATION_META = _table(
     MetaAttribute(
         tolerance.NAME, Topic.OPERATION_META, _TOLERANCE, "0",
         "Timeouts in a row of a recurring monitor that are only warnings",
-        since=(0, 4), is_yaml_key=True, loss=_NO_TOLERANCE,
+        is_yaml_key=True, loss=_NO_TOLERANCE,
     ),
     MetaAttribute(
         "kill-if-stop-fails", Topic.OPERATION_META, _BOOLEAN, "false",
@@ -281,7 +277,6 @@ OPERATION_META = _table(
     MetaAttribute(
         "on-fail-when-enabled", Topic.OPERATION_META, _TEXT, "",
         "The former on-fail of a resource that is created stopped or on trial",
-        since=(0, 3),
     ),
     MetaAttribute(
         "allow-migrate", Topic.OPERATION_META, _BOOLEAN, "",
@@ -295,7 +290,7 @@ ALERT_META = _table(
     MetaAttribute("enabled", Topic.ALERT, _BOOLEAN, "true", "Send the alert"),
     MetaAttribute("timeout", Topic.ALERT, _DURATION, "30s", "How long the alert's agent may run"),
     MetaAttribute("timestamp-format", Topic.ALERT, _TEXT, "%H:%M:%S.%06N", "The format of the time for the agent"),
-    MetaAttribute("description", Topic.ALERT, _TEXT, "", "A comment for people", since=(0, 3)),
+    MetaAttribute("description", Topic.ALERT, _TEXT, "", "A comment for people"),
 )
 
 ALL_META = (*RESOURCE_META.values(), *OPERATION_META.values(), *ALERT_META.values())

@@ -6,7 +6,6 @@ It is a function of the configuration and the agent catalog, and does no I/O its
     validator         the entry points, which apply all rules
     finding           the record of one mistake
     tree              the configuration with its references and templates resolved
-    earlier_releases  the errors that are only warnings, because an earlier release accepted the input
 
 Each other module has the rules for one subject:
 

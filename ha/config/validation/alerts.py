@@ -58,8 +58,8 @@ def _of_parameters(alert: Element, agent: str) -> Iterator[Finding]:
             remedy = f"its parameters are {', '.join(known)}"
             yield Finding("warning", "parameter", name, key, text, nearest(key, known), remedy=remedy)
         elif key == FORMAT and (fault := format_fault(value)):
-            text = f"alert {name}: {fault}; the webhook gets {DEFAULT_FORMAT}"
-            yield Finding("warning", "parameter-value", name, key, text)
+            text = f"alert {name}: {fault}; any other counts as {DEFAULT_FORMAT}"
+            yield Finding("error", "parameter-value", name, key, text)
         elif key in PROXIES and (fault := proxy_fault(value)):
             yield Finding("error", "parameter-value", name, key, f"alert {name}: {fault}")
     is_complete = agent == "webhook" and not alert.findall(".//*[@id-ref]")

@@ -204,8 +204,9 @@ def test_an_unknown_parameter_of_a_shipped_agent_gets_a_warning(node, agent, rec
     ({"format": "pagerduty"}, "routing_key"), ({"format": "irc"}, "invalid format"),
     ({"https_proxy": "socks5://proxy"}, "SOCKS"),
 ])  # fmt: skip
-def test_parameters_that_release_0_3_0_accepted_only_get_a_warning(node, params, error):
-    assert error in configuration.add(node.root, "new", "webhook", [HOOK], params=params).warnings[0]
+def test_unusable_parameters_are_refused(node, params, error):
+    with pytest.raises(ClientError, match=error):
+        configuration.add(node.root, "new", "webhook", [HOOK], params=params)
 
 
 @pytest.mark.parametrize(("form", "error"), [("pagerduty", "routing_key"), ("irc", "invalid format")])

@@ -66,13 +66,13 @@ constraints: [{colocation: {resource: ta, with: tb}}]
 """
 
 
-@pytest.mark.parametrize(("words", "code"), [("constraint colocation ta tb", 78), ("apply --yes cluster.yaml", 0)])
-def test_a_colocation_of_two_tags_is_refused_except_in_a_file(short_path, monkeypatch, words, code):
+@pytest.mark.parametrize("words", ["constraint colocation ta tb", "apply --yes cluster.yaml"])
+def test_a_colocation_of_two_tags_is_refused(short_path, monkeypatch, words):
     (short_path / "cib.xml").write_text(CIB.format(""))
     (short_path / "cluster.yaml").write_text(YAML)
     monkeypatch.chdir(short_path)
     monkeypatch.setenv("HA_ROOT", str(short_path))
     monkeypatch.setenv("CIB_file", str(short_path / "cib.xml"))
     done = CliRunner().invoke(main, words.split(), catch_exceptions=False)
-    assert done.exit_code == code and "both tags or templates" in done.output
-    assert ((short_path / "cib.xml").read_text() == CIB.format("")) is bool(code)
+    assert done.exit_code == 78 and "both tags or templates" in done.output
+    assert (short_path / "cib.xml").read_text() == CIB.format("")

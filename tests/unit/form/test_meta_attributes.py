@@ -4,7 +4,6 @@
 import json
 import subprocess
 import sys
-from collections import Counter
 
 import pytest
 from lxml import etree
@@ -15,7 +14,6 @@ from ha.config.agents import Agent, Catalog
 from ha.config.convert import pacemaker, way_back
 from ha.config.form.export import export_data
 from ha.config.form.json_schema import json_schema
-from ha.config.validation.earlier_releases import as_in_a_command, as_in_a_file
 from ha.config.validation.tree import Tree
 from ha.config.validation.validator import validate
 from ha.mgmtd.forms import pair_fields
@@ -37,11 +35,6 @@ def errors(name, value):
     return [each for each in validate(with_meta(name, value)[0], Catalog(AnyAgent())) if each.severity == "error"]
 
 
-def test_a_new_row_does_not_claim_that_a_release_knew_it():
-    rows = Counter(row.since for row in ALL_META)
-    assert [rows[0, minor] for minor in (2, 3, 4, 5)] == [58, 9, 7, 0], "a new row's `since` is the next release"
-
-
 def test_every_default_is_valid():
     for row in (each for each in ALL_META if each.default):
         assert row.type.valid is None or row.type.valid.accepts(row.default), row.name
@@ -49,12 +42,9 @@ def test_every_default_is_valid():
 
 
 @pytest.mark.parametrize("name", names(lambda row: row.type.valid or row.type.words or row.name in LIMITS))
-def test_an_invalid_value_is_refused_unless_a_release_accepted_it(name):
+def test_an_invalid_value_is_refused(name):
     [finding] = errors(name, "a lot")
-    since = RESOURCE_META[name].since
     assert (finding.kind, finding.key) == ("value", name)
-    assert (as_in_a_file(finding, is_whole_export=False).severity == "error") == (since == (0, 2))
-    assert (as_in_a_command(finding).severity == "error") == (since <= (0, 3))
 
 
 def test_every_name_is_suggested_for_its_misspelling():
