@@ -332,6 +332,7 @@ def _serve(
         supervisor.continue_after_reload(former)
     image.preload()
     ended = supervisor.run() if ready_pipe is None else supervisor.run(lambda: _report_start(ready_pipe, "ready"))
+    should_restart = supervisor.has_outlasted_stall and not (root.run_dir / STOP_ASKED).exists()
     if ended == "stopped":
         forget_layer(root)
         for name in (STOP_ASKED, NAME_IN_USE):
@@ -344,6 +345,8 @@ def _serve(
     options.close_logger()
     if ended == "reload":
         handover.re_execute(root, supervisor.hand_over(lock.fileno()))
+    if should_restart:
+        return EXIT_FAILED  # systemd restarts the unit after this status
     return EXIT_GAVE_UP if supervisor.failure else 0
 
 

@@ -6,9 +6,11 @@ A read-only bind mount does not affect a file that is already open, so it is no 
 
 from __future__ import annotations
 
+import contextlib
 import os
 import stat
 import subprocess
+from collections.abc import Iterator
 
 from tests.lab.hosts import Host, LabError, wait_until
 
@@ -27,7 +29,7 @@ class Disk:
 
     def __init__(self, host: Host, folder: str) -> None:
         self._host, self._folder = host, folder
-        self._image = host.dir / "disk.ext4"
+        self._image = host.dir / f"{folder.replace('/', '-')}.ext4".lstrip("-")
         host.run(["mkdir", "-p", folder])
         subprocess.run(
             ["mke2fs", "-q", "-t", "ext4", "-d", host.path(folder), self._image, SIZE],
@@ -41,10 +43,20 @@ class Disk:
         wait_until(lambda: not subprocess.check_output(attached), 30, what="the previous boot releases the disk")
         loop = subprocess.check_output(["losetup", "--find", "--show", self._image], text=True).strip()
         try:
+            self._host.path(DEVICE).unlink(missing_ok=True)  # that of the host's other disk
             os.mknod(self._host.path(DEVICE), stat.S_IFBLK | 0o600, os.stat(loop).st_rdev)
             self._host.run(["mount", "-t", "ext4", "-o", "errors=remount-ro", DEVICE, self._folder])
         finally:
             subprocess.run(["losetup", "--detach", loop], check=True)  # takes effect when the device is unused
+
+    @contextlib.contextmanager
+    def frozen(self) -> Iterator[None]:
+        """Let every write wait until the block ends, as on storage that pauses."""
+        self._host.run(["fsfreeze", "--freeze", self._folder])
+        try:
+            yield
+        finally:
+            self._host.run(["fsfreeze", "--unfreeze", self._folder])
 
     def turn_read_only(self) -> None:
         """Abort the file system's journal. Every write fails from now on, until the host has rebooted."""

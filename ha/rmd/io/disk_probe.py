@@ -7,6 +7,8 @@ would thus stay a member for ever, although it can run no new program.
 Rule. A thread probes both disks. If one probe lasts for the stall timeout, rmd resets the node, and the peers fence it.
 An error is a response: a node with a full or read-only disk keeps running. The probe neither writes nor syncs,
 because an rmd that dies is replaced only after its thread has returned from the kernel.
+
+If all nodes share the storage, no peer is left to fence them. So rmd outlasts the stall, and the node starts again.
 """
 
 from __future__ import annotations
@@ -29,6 +31,9 @@ INTERVAL_MS = 9_000
 
 MAX_STEP_MS = 6_000
 """No more of the time between two turns counts against a probe, because the whole machine may have been paused."""
+
+WAIT_STEP_S = 1.0
+"""How often `await_response` lets its caller show that it is alive."""
 
 
 def await_folder(folder: Path) -> None:
@@ -89,6 +94,19 @@ class DiskProbe:
             self._thread = threading.Thread(target=self._probe, name="disk-probe", daemon=True)
             with contextlib.suppress(RuntimeError):  # out of memory or processes: the next probe is due soon
                 self._thread.start()
+
+    @property
+    def is_stalled(self) -> bool:
+        """True if a disk has kept the probe waiting for so long that this is logged."""
+        is_probing = self._thread is not None and self._thread.is_alive()
+        return is_probing and self._waited_ms >= min(INTERVAL_MS, self._timeout_ms)
+
+    def await_response(self, keep_alive: Callable[[], None]) -> None:
+        """Block until the stalled disk responds, and call `keep_alive` meanwhile."""
+        assert self._thread is not None
+        while self._thread.is_alive():
+            keep_alive()
+            self._thread.join(WAIT_STEP_S)
 
     def _probe(self) -> None:
         for path, probe in self._probes.items():

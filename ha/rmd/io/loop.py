@@ -98,6 +98,8 @@ class RootSupervisor(Supervisor):
         self._resumes_stop = False
         self._former: Handover | None = None
         self._kept_channel: int | None = None
+        self.has_outlasted_stall = False
+        """The node has failed while a disk hung, and that disk responds again."""
         self._root_at: Instant = 0
         self._pid_file = str(root.run_dir / "rmd.pid")
 
@@ -148,7 +150,16 @@ class RootSupervisor(Supervisor):
                 self.channel.beat(busy=True)
                 self._kept_channel = self.channel.detach()
             self._close()
+        if self._lifecycle.core.failure and self._disk_probe.is_stalled:
+            self._outlast_stall()
         return "reload" if self._lifecycle.reload_is_due else "stopped"
+
+    def _outlast_stall(self) -> None:
+        """Wait until the disk responds. rmd could not exit sooner, and its log can be written only then."""
+        self._disk_probe.await_response(self._pings.send_if_due)
+        self._log.info("the disk responds again, so this node can start again")
+        self._log.flush()
+        self.has_outlasted_stall = True
 
     def hand_over(self, lock: int) -> Handover:
         """Return what the next image inherits, after `run` returned "reload". `lock` is the pid file's descriptor."""

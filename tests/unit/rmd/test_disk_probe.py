@@ -63,6 +63,21 @@ def test_each_stall_has_the_whole_timeout_and_is_logged_with_its_end(node):
     assert ["responds again" in line for line in node.lines] == [False, True] * 2
 
 
+def test_a_probe_that_has_just_begun_is_no_stall(node):
+    node.run_for(TURN_MS)
+    assert not node.probe.is_stalled
+    node.run_for(TURN_MS)
+    assert node.probe.is_stalled
+    node.thaw()
+    assert not node.probe.is_stalled
+
+
+def test_rmd_shows_that_it_is_alive_while_it_waits_for_the_disk(node):
+    node.run_for(120_000)
+    node.probe.await_response(keep_alive=node.responds.set)
+    assert node.responds.is_set() and not node.probe.is_stalled
+
+
 def test_a_pause_of_the_machine_does_not_count(node):
     node.run_for(600_000, step_ms=600_000)
     assert not node.resets
