@@ -18,10 +18,11 @@ Changing the cluster:
     configuration *, exporting *, history *                             the whole configuration, and earlier ones
     trial            starts and stops a disabled resource once, as a test
     node_states, resource_list      the most frequent verbs of `nodes` and `resources`, which need fewer modules
-    check_trial      tries the checks and the parameters that a plan changes, before it is written
-    drill            asks the standby nodes whether they could run the resources
     proposals *      what the verbs share: propose, then commit
     changes *        plans an edit, writes it, and waits for the outcome
+    outages          refuses a change that would cause an outage that nobody asked for
+    check_trial      tries the checks and the parameters that a plan changes, before it is written
+    drill            asks the standby nodes whether they could run the resources
     plan             predicts the actions that an edit causes
     editing          edits a CIB, also for Pacemaker's tools
 

@@ -27,15 +27,14 @@ from lxml.etree import _Element as Element
 
 from ha.cib.io import history
 from ha.cib.io.users import named_user
-from ha.cib.language.refusal import Rc, Refusal
+from ha.cib.language.refusal import Rc
 from ha.cib.model.acl import acls_apply_to
-from ha.cib.model.diff import apply_diff
 from ha.cib.model.document import Document
-from ha.cib.model.edit import Transaction
-from ha.cib.model.version import COUNTERS, counters, version_of
+from ha.cib.model.version import counters, version_of
 from ha.client.editing import fence_guard
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.outages.assessing import assess
 from ha.client.plan import deletion, failed_starts, handover, patches
 from ha.client.plan.changed_checks import changed_checks
 from ha.client.plan.current import PROGRAM as PROGRAM
@@ -51,6 +50,7 @@ from ha.client.plan.three_way import Conflict, merged_cib
 from ha.client.source.access import sees_whole_cib
 from ha.client.source.cib import opened_cib, read_cib
 from ha.client.source.cib_choice import chosen_file
+from ha.client.source.cib_choice import is_live as is_live
 from ha.client.source.hidden_parts import hidden_parts
 from ha.client.source.idle import STALLED_AFTER_S, Stalled, await_idle, is_idle_at
 from ha.ipc.accounts import name_of
@@ -93,11 +93,6 @@ def written_by(program: str) -> Iterator[None]:
 def author() -> str:
     """Return the client's name under which changes are written."""
     return _author.get()
-
-
-def is_live() -> bool:
-    """Return True if changes go to the running cluster, and False if they go to a file."""
-    return chosen_file() is None
 
 
 def plan_edit(root: Root, edit: Edit, *, cib: Element | None = None) -> Plan:
@@ -153,10 +148,10 @@ def refresh(root: Root, plan: Plan) -> Plan:
         check_current(msgspec.structs.replace(plan, insists=False), cib)
         patch = plan.patch
     elif plan.patch and plan.revision == str(version_of(cib)):
-        return _planned(root, cib, _patched(cib, plan.patch, damaged=True), now_s, stops_deleted=False)
+        return _planned(root, cib, patches.patched(cib, plan.patch, damaged=True), now_s, stops_deleted=False)
     else:
         return msgspec.structs.replace(plan, made_at=now_s, insists=False)  # writing it fails with 103
-    after = _patched(cib, patch, damaged=True)
+    after = patches.patched(cib, patch, damaged=True)
     deletion.remove(after, plan.stop_first)
     return msgspec.structs.replace(_plan_to(root, cib, after), differences=plan.differences, secrets=plan.secrets)
 
@@ -164,7 +159,7 @@ def refresh(root: Root, plan: Plan) -> Plan:
 def carried_over(root: Root, plan: Plan) -> Plan:
     """Return the plan's patch, planned for the present configuration. Fails with 103 if it no longer fits."""
     cib = current_cib(root)
-    after = _patched(cib, plan.patch)
+    after = patches.patched(cib, plan.patch)
     deletion.remove(after, plan.stop_first)
     try:
         return msgspec.structs.replace(_plan_to(root, cib, after), secrets=plan.secrets)
@@ -174,43 +169,16 @@ def carried_over(root: Root, plan: Plan) -> Plan:
         raise PlanError(Exit.OLD, f"the change no longer fits the configuration ({error})") from error
 
 
-def with_patch(cib: Element, plan: Plan) -> Element:
-    """Return a copy of `cib` with the plan's patch applied. Fails with 103 if that no longer fits."""
-    return _patched(cib, plan.patch)
-
-
 def _plan_to(root: Root, cib: Element, after: Element) -> Plan:
     plan = _planned(root, cib, after, int(time.time()), stops_deleted=is_live())
     return msgspec.structs.replace(plan, configuration=configuration_digest(cib))
 
 
-def _patched(cib: Element, patch: str, *, damaged: bool = False) -> Element:
-    """Return a copy of `cib` with the patch applied. If it does not fit, the plan is `damaged` or else outdated."""
-    after = copy.deepcopy(cib)
-    try:
-        if patch:
-            apply_diff(Transaction(Document(after)), _without_results(patch))
-    except Refusal as refusal:
-        if damaged:
-            raise PlanError(refusal.rc, f"the plan is damaged: {refusal}") from refusal
-        raise PlanError(Exit.OLD, f"the change no longer fits the configuration ({refusal})") from refusal
-    for name in COUNTERS:
-        after.set(name, cib.get(name, "0"))
-    return after
-
-
-def _without_results(patch: str) -> Element:
-    """Return a patch that sets only the attributes that it changes, and leaves those that others may have set."""
-    diff = parsed_cib(patch.encode())
-    for change in diff.iterfind("change[change-list]"):
-        etree.strip_elements(change, "change-result")
-    return diff
-
-
-def write(root: Root, plan: Plan, *, timeout_s: float = DEFAULT_TIMEOUT_S) -> str:
+def write(root: Root, plan: Plan, *, timeout_s: float = DEFAULT_TIMEOUT_S, force: bool = False) -> str:
     """Make the plan's change in one atomic write, and return the new revision of the CIB.
 
     Fails with code 103, and changes nothing, if the configuration is no longer the one that was planned against.
+    Without `force`, it fails with 107 if the change would cause an outage that nobody asked for; see `outages`.
 
     If the plan deletes running resources, that write disables them. This function then waits up to `timeout_s` for
     them to stop, and removes their definitions.
@@ -222,6 +190,8 @@ def write(root: Root, plan: Plan, *, timeout_s: float = DEFAULT_TIMEOUT_S) -> st
         return plan.revision
     if plan.forecast is None and plan.rests and is_live():
         plan = refresh(root, plan)  # an earlier release has saved it, without a preparation
+    if not force:
+        assess(root, plan).enforce()
     deadline = time.monotonic() + timeout_s
     file = chosen_file()
     earlier = None if file is None else current_cib(root)
@@ -259,8 +229,8 @@ def _write_prepared(root: Root, plan: Plan, preparation: Preparation, deadline: 
     before = current_cib(root)
     if plan.configuration:
         check_current(plan, before)
-    disabled = _patched(before, preparation.patch)
-    wanted = _patched(disabled, preparation.completion)
+    disabled = patches.patched(before, preparation.patch)
+    wanted = patches.patched(disabled, preparation.completion)
 
     def completed(cib: Element) -> Element:
         if running := _running(cib, preparation.resources):
@@ -416,7 +386,7 @@ def _patch_for(plan: Plan, cib: Element) -> str:
     If ACLs hide the version, only the comparison of the visible configuration guards the write.
     """
     check_current(plan, cib)
-    diff = _without_results(plan.patch)  # that of <cib> holds have-quorum and dc-uuid as they were
+    diff = patches.without_results(plan.patch)  # that of <cib> holds have-quorum and dc-uuid as they were
     etree.strip_elements(diff, "version")
     if not plan.insists and cib.attrib:
         diff.insert(0, version := etree.Element("version"))

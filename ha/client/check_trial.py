@@ -13,24 +13,27 @@ from __future__ import annotations
 
 import time
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from lxml import etree
 from lxml.etree import _Element as Element
 
 from ha.cib.language.node_names import node_key
-from ha.client import changes
 from ha.client.check.resource_checks import COMMAND_REMEDY, drops_http_keys, without_http_keys
 from ha.client.errors import ClientError
+from ha.client.plan.current import current_cib
+from ha.client.plan.harm import Harm
 from ha.client.plan.model import ChangedCheck, Plan, configured_name
+from ha.client.plan.patches import patched
+from ha.client.source.cib_choice import is_live
 from ha.client.source.member_reports import MemberReport, member_reports
 from ha.config.name_lists import listed
 from ha.crm.msg import MAX_CHECK_TRIAL_MS, ChecksTried, TryChecks
 from ha.ipc.client import Connection, NotConnected
 from ha.lib.masking import MASK
 from ha.lrm.msg import CheckOutcome, CheckTrial
-from ha.pe.view import view_of
+from ha.pe.view import primitives, view_of
 from ha.root import Root
 
 MIN_TRIAL_MS = 10_000
@@ -47,18 +50,20 @@ _GAPS = {
 
 
 class CheckReport(NamedTuple):
-    """Sentences for the operator. Both parts are empty if every check has passed."""
+    """Sentences for the operator. All parts are empty if every check has passed."""
 
     failures: tuple[str, ...] = ()
     """The checks that fail or cannot run, and then the parameters that their agents reject."""
     gaps: tuple[str, ...] = ()
     """The checks and parameters that could not be tried."""
-    rejections: tuple[str, ...] = ()
-    """Those of the failures that are about parameters."""
+    harms: tuple[Harm, ...] = ()
+    """Those of the failures for which the change is refused."""
 
     @property
     def warnings(self) -> tuple[str, ...]:
-        return (*self.failures, *self.gaps)
+        """The sentences that are not about a harm."""
+        refusing = set(map(str, self.harms))
+        return (*(each for each in self.failures if each not in refusing), *self.gaps)
 
 
 class Tried(NamedTuple):
@@ -76,12 +81,7 @@ def try_checks(root: Root, plan: Plan) -> CheckReport:
     """
     checks = _try_changed_checks(root, plan)
     rejections, gaps = _validate_parameters(root, plan) if _may_restart(plan) else ((), ())
-    return CheckReport((*checks.failures, *rejections), (*checks.gaps, *gaps), rejections)
-
-
-def may_need_trial(plan: Plan) -> bool:
-    """Return False if `try_checks` would have nothing to do."""
-    return bool(plan.checks) or _may_restart(plan)
+    return CheckReport((*checks.failures, *map(str, rejections)), (*checks.gaps, *gaps), (*checks.harms, *rejections))
 
 
 def _may_restart(plan: Plan) -> bool:
@@ -89,14 +89,14 @@ def _may_restart(plan: Plan) -> bool:
     stopped = {configured_name(step.resource) for step in plan.steps if step.operation == "stop"}
     applying = (step for step in plan.steps if step.applies_parameters)
     is_restart = any(step.operation != "start" or configured_name(step.resource) in stopped for step in applying)
-    return is_restart and bool(plan.patch) and changes.is_live()
+    return is_restart and bool(plan.patch) and is_live()
 
 
-def _validate_parameters(root: Root, plan: Plan) -> tuple[tuple[str, ...], tuple[str, ...]]:
+def _validate_parameters(root: Root, plan: Plan) -> tuple[tuple[Harm, ...], tuple[str, ...]]:
     """Return the failures and the gaps. The values come from the CIB, so that a plan need not hold its secrets."""
     try:
-        before = changes.current_cib(root)
-        after = changes.with_patch(before, plan)
+        before = current_cib(root)
+        after = patched(before, plan.patch)
     except ClientError as error:
         return (), (f"could not validate the parameters of the change: {error}",)
     if _parameter_sources(before) == _parameter_sources(after):
@@ -136,8 +136,21 @@ def _try_changed_checks(root: Root, plan: Plan) -> CheckReport:
             unknown = [CheckOutcome("unknown", answer.failure or "its answer does not fit the request")] * len(checks)
             outcomes = answer.outcomes if len(answer.outcomes) == len(checks) else unknown
             tried += (Tried(changed, node, outcome) for changed, outcome in zip(checks, outcomes, strict=True))
-    report = report_of(tried)
+    has_failure = any(each.outcome.verdict not in ("passed", "unknown") for each in tried)
+    report = report_of(tried, _serving_places(root, plan) if has_failure else ())
     return report._replace(failures=(*report.failures, *release_failures(plan.checks, reports)))
+
+
+def _serving_places(root: Root, plan: Plan) -> set[tuple[str, str]]:
+    """Return each running resource with the nodes on which the plan leaves or starts it, unless it is unmanaged."""
+    try:
+        wanted = view_of(etree.tostring(patched(current_cib(root), plan.patch)), int(time.time()))
+    except ClientError:
+        return set()  # the plan is outdated, so its write fails
+    running = {each.xml_id for each in primitives(wanted.resources) if each.managed and each.active and not each.failed}
+    places = {(each.resource, node) for each in plan.checks for node in each.running_on}
+    places |= {(configured_name(step.resource), step.node) for step in plan.steps if step.operation == "start"}
+    return {(name, node) for name, node in places if name in running}
 
 
 def release_failures(checks: Sequence[ChangedCheck], reports: Mapping[str, MemberReport]) -> list[str]:
@@ -185,8 +198,11 @@ def _trial(changed: ChangedCheck, node: str) -> CheckTrial:
     return CheckTrial(changed.resource, changed.check.values(), is_examination=node not in changed.running_on)
 
 
-def report_of(tried: Iterable[Tried]) -> CheckReport:
-    """Return one sentence for each check and cause, and one for each reason why checks could not be tried."""
+def report_of(tried: Iterable[Tried], serving: Collection[tuple[str, str]] = ()) -> CheckReport:
+    """Return one sentence for each check and cause, and one for each reason why checks could not be tried.
+
+    A failure is a harm if `serving` has its resource and node.
+    """
     failed: dict[tuple[ChangedCheck, CheckOutcome], list[str]] = defaultdict(list)
     unknown: dict[str, list[Tried]] = defaultdict(list)
     for each in tried:
@@ -194,20 +210,26 @@ def report_of(tried: Iterable[Tried]) -> CheckReport:
             unknown[each.outcome.reason].append(each)
         elif each.outcome.verdict != "passed":
             failed[each.changed, each.outcome].append(each.node)
-    failures = [_failure(changed, outcome, nodes) for (changed, outcome), nodes in failed.items()]
-    if more := [changed.resource for changed, _ in list(failed)[MAX_LISTED:]]:
-        failures[MAX_LISTED:] = [f"further checks fail or cannot run: those of {listed(more)}"]
+    found = {
+        _failure(changed, outcome, nodes): any((changed.resource, node) in serving for node in nodes)
+        for (changed, outcome), nodes in failed.items()
+    }
+    ordered = sorted(found, key=lambda each: not found[each])
+    failures = list(map(str, ordered[:MAX_LISTED]))
+    if more := [each.subjects[0] for each in ordered[MAX_LISTED:]]:
+        failures.append(f"further checks fail or cannot run: those of {listed(more)}")
     gaps = (
         f"could not try the check of {listed(each.changed.resource for each in group)} "
         f"on {listed(each.node for each in group)}: {reason}"
         for reason, group in unknown.items()
     )
-    return CheckReport(tuple(failures), tuple(gaps))
+    return CheckReport(tuple(failures), tuple(gaps), tuple(each for each in ordered[:MAX_LISTED] if found[each]))
 
 
-def _failure(changed: ChangedCheck, outcome: CheckOutcome, nodes: list[str]) -> str:
+def _failure(changed: ChangedCheck, outcome: CheckOutcome, nodes: list[str]) -> Harm:
     name, is_running = changed.resource, any(node in changed.running_on for node in nodes)
     verb = "fails" if outcome.verdict == "failed" else "cannot run"
     effect = f"the cluster would stop {name} there" if is_running else f"{name} could not start there"
     remedy = "correct the check or the service" if outcome.verdict == "failed" else COMMAND_REMEDY
-    return f"resource {name}: {changed.check} {verb} on {listed(nodes)}: {outcome.reason}. With it, {effect}; {remedy}"
+    text = f"resource {name}: {changed.check} {verb} on {listed(nodes)}: {outcome.reason}. With it, {effect}"
+    return Harm("check-fails", (name,), text, remedy)

@@ -30,6 +30,7 @@ from ha.client import changes
 from ha.client.editing import failures
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.outages.assessing import assess
 from ha.client.plan import failed_starts, handover, model
 from ha.client.plan.model import Difference, Plan, SecretSource
 from ha.client.plan.sole_copies import doubtful_marks, keep_marks
@@ -240,19 +241,21 @@ def _retried(cib: Element, secrets: Sequence[SecretSource]) -> list[str]:
     return failed_starts.retried_devices(cib, secrets) if changes.is_live() else []
 
 
-def apply(root: Root, plan: Plan, *, timeout_s: float = changes.DEFAULT_TIMEOUT_S) -> Applied:
+def apply(root: Root, plan: Plan, *, timeout_s: float = changes.DEFAULT_TIMEOUT_S, force: bool = False) -> Applied:
     """Store the plan's secrets on all nodes, then `changes.write` it. A refused write restores the old secrets.
 
     A fence device whose start has failed is cleaned up, so that it is tried with its new secret.
     """
     if not plan.secrets:
-        return Applied(changes.write(root, plan, timeout_s=timeout_s), ())
+        return Applied(changes.write(root, plan, timeout_s=timeout_s, force=force), ())
     cib = changes.current_cib(root)
     changes.check_current(plan, cib)
+    if not force:
+        assess(root, plan).enforce()  # before a secret is stored
     old = [(each.resource, each.parameter, _stored(root, each)) for each in plan.secrets]
     try:
         warnings = store_secrets(root, plan.secrets, cib if changes.is_live() else None)
-        revision = changes.write(root, plan, timeout_s=timeout_s)
+        revision = changes.write(root, plan, timeout_s=timeout_s, force=True)
     except ClientError as error:
         if error.code == Exit.OLD or changes.configuration_digest(changes.current_cib(root)) == plan.configuration:
             if changes.is_live():

@@ -19,23 +19,23 @@ from lxml.etree import _Element as Element
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ha.cib.language.node_names import node_key
 from ha.cib.language.parse import parse
 from ha.cib.model.sections import configuration_of
 from ha.client import changes
 from ha.client.editing import fence_guard
 from ha.client.editing.draft import Draft
 from ha.client.editing.editor import Editor
-from ha.client.editing.transient import set_transient
+from ha.client.editing.transient import TransientValue as TransientValue
+from ha.client.editing.transient import set_transient, write_into_status
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.outages.assessing import assess
+from ha.client.outages.model import Assessment
 from ha.client.plan.deviations import placements as placements_of
 from ha.client.plan.due_work import with_due_steps
-from ha.client.plan.model import Plan, configured_name
+from ha.client.plan.model import Plan
 from ha.client.plan.outcome import Progress
-from ha.client.problems import distinct
-from ha.client.source.cib import CibSource, open_cib
-from ha.client.source.pairs import Pairs
+from ha.client.source.cib import open_cib
 from ha.config.name_lists import listed
 from ha.config.validation.finding import Finding
 from ha.lib.errors import Error
@@ -67,14 +67,6 @@ class Goal(Struct, frozen=True):
     """The resource's id. If empty, with the state "stopped", the goal applies to every managed resource."""
     node: str = ""
     """If empty, "running" and "promoted" must hold on some node, and the other states on all nodes."""
-
-
-class TransientValue(Struct, frozen=True):
-    """A node attribute that lasts until its node leaves the cluster. The value None deletes it."""
-
-    node: str
-    name: str
-    value: str | None
 
 
 class Proposal(Struct, frozen=True, dict=True):
@@ -163,7 +155,7 @@ class Proposer:
         warnings = self._check(after) if check else ()
         assumed = Draft(self.before)
         for value in transient:
-            _write_into_status(assumed, value)
+            write_into_status(assumed, value)
 
         def edit(cib: Element) -> None:
             for old in cib.findall("configuration"):
@@ -175,27 +167,7 @@ class Proposer:
         if plan.forecast is not None:  # transient values are written one by one, and the cluster acts in between
             is_firm = plan.forecast.is_firm and not transient
             plan = replace(plan, forecast=replace(plan.forecast, is_firm=is_firm, is_binding=False))
-        return Proposal(plan, (*warnings, *self._failing_starts(plan, after)), goals, tuple(transient))
-
-    def _failing_starts(self, plan: Plan, configuration: Element) -> list[str]:
-        """Return the status's warnings that a start in the plan would fail, except the accepted ones."""
-        steps = (each for each in plan.steps if each.operation in ("start", "migrate_from") and not each.is_due)
-        starts = {(configured_name(each.resource), node_key(each.node)) for each in steps}
-        if not starts or not changes.is_live():
-            return []
-        from ha.client.status.failing_starts import failing_starts, read_evidence  # most verbs start nothing
-
-        try:
-            evidence = read_evidence(self.root)
-        except ClientError as error:
-            return [f"the result of the resource drill cannot be read: {error}"]
-        if not evidence.has_findings:
-            return []
-        changed = copy.deepcopy(self.before)
-        changed[:] = [copy.deepcopy(configuration), *changed.iterfind("status")]
-        failing = failing_starts(Editor(Draft(self.before)).cluster, evidence, Editor(Draft(changed)).cluster)
-        hit = (each.warning for each in failing if (each.resource, each.node) in starts and not each.is_accepted)
-        return [f"a start in this plan would fail: {each.text}" for each in distinct(hit)][:MAX_NAMED]
+        return Proposal(plan, warnings, goals, tuple(transient))
 
     def _check(self, configuration: Element) -> tuple[str, ...]:
         # Imported here, because verbs such as standby, stop and move validate nothing.
@@ -215,15 +187,21 @@ class Proposer:
 def commit(
     root: Root, proposal: Proposal, *, wait: bool = True, timeout_s: float = changes.DEFAULT_TIMEOUT_S,
     on_progress: Callable[[Progress], None] | None = None, before: Callable[[], object] | None = None,
-    action: Callable[[], object] | None = None, reviewed: bool = False,
+    action: Callable[[], object] | None = None, reviewed: bool = False, force: bool = False,
+    assessed: Assessment | None = None,
 ) -> Result:  # fmt: skip
     """Make the change and, with `wait`, wait until the cluster is idle (124 after `timeout_s`).
 
     If the configuration has changed since the proposal, the change is proposed again. With `reviewed`, only the
     proposal's own plan may be written, and the call fails with 103 instead.
 
+    Without `force`, a change that would cause an outage that nobody asked for fails with 107, also if only its new plan
+    would. A caller that has just assessed the proposal passes the result as `assessed`, so that nothing is tried twice.
+
     `before` and `action` run before and after the write, for requests that belong to the change, such as a cleanup.
     """
+    if not force:
+        (assessed or assess(root, proposal.plan, transient=proposal.transient)).enforce()
     wait = wait and changes.is_live()
     former = placements_of(read_cluster(root)) if wait else {}
     if before is not None:
@@ -234,9 +212,11 @@ def commit(
         nonlocal proposal
         verb = vars(first).get("again")
         proposal = verb() if verb else replace(first, plan=changes.carried_over(root, first.plan))
+        if not force:
+            assess(root, proposal.plan, transient=proposal.transient).enforce()
         return proposal.plan
 
-    write = functools.partial(changes.write, root, timeout_s=timeout_s)
+    write = functools.partial(changes.write, root, timeout_s=timeout_s, force=True)  # each plan is assessed above
     if reviewed:
         write(proposal.plan)
     else:
@@ -246,7 +226,7 @@ def commit(
         if changes.is_live():
             set_transient(root, value.node, value.name, value.value)
         else:
-            _write_into_status(open_cib(root, changes.PROGRAM), value)
+            write_into_status(open_cib(root, changes.PROGRAM), value)
     if action is not None:
         action()
     if not wait:
@@ -281,15 +261,6 @@ def read_cluster(root: Root) -> Cluster:
 def enumerate_names(names: Iterable[str]) -> str:
     """Join names for a sentence, and count those beyond the first few."""
     return listed(names, MAX_NAMED)
-
-
-def _write_into_status(cib: CibSource, value: TransientValue) -> None:
-    pairs = Pairs(cib, "status", value.node)
-    if value.value is not None:
-        pairs.set(value.name, value.value)
-    else:
-        for pair in pairs.find(value.name):
-            pairs.delete(pair)
 
 
 def _misses(goal: Goal, cluster: Cluster, hidden: frozenset[str]) -> Iterator[Error]:

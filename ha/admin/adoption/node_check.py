@@ -21,7 +21,8 @@ from ha.cib.io.pacemaker_folder import FOLDER
 from ha.cib.language.node_names import node_key
 from ha.client.check import examination
 from ha.client.fence_state.prediction import Fencer
-from ha.client.rehearsal.fence_devices import fence_agents, fencing_of
+from ha.client.fence_state.reported import fencing_of
+from ha.client.rehearsal.fence_devices import fence_agents
 from ha.client.source import dlm as dlm_source
 from ha.config.agent_files import AgentFiles
 from ha.config.agent_metadata import Agent

@@ -109,7 +109,8 @@ class LiveCluster:
         return self._commit(nodes.set_attributes(self._root, node, {"standby": None}))
 
     def _commit(self, proposal: Proposal) -> Result:
-        return commit(self._root, proposal, timeout_s=self._timeout_s)
+        """Commit a step of a command, which has checked the node's absence before its first step."""
+        return commit(self._root, proposal, timeout_s=self._timeout_s, force=True)
 
     def add(self, node: str) -> None:
         """Let the node count for quorum. On corosync, its reload has done that."""

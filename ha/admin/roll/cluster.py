@@ -126,12 +126,12 @@ class LiveCluster:
         return any(each.name == "standby" and is_true(each.value) for each in nodes.attributes(self._root, node))
 
     def begin_standby(self, node: str) -> None:
-        commit(self._root, nodes.standby(self._root, [node]), wait=False)
+        commit(self._root, nodes.standby(self._root, [node]), wait=False, force=True)  # the roll has rehearsed it
 
     def end_standby(self, node: str) -> None:
         """End the node's standby. Unlike `ha node online`, this leaves its maintenance as it is."""
         if self.is_in_standby(node):
-            commit(self._root, nodes.set_attributes(self._root, node, {"standby": None}), wait=False)
+            commit(self._root, nodes.set_attributes(self._root, node, {"standby": None}), wait=False, force=True)
 
     def load(self) -> Record | None:
         """Return the record of the unfinished roll. It is read from attrd, because the CIB follows later."""

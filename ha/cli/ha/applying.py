@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 
 import click
 
-from ha.cli.ha.changing import ask_to_go_ahead, can_ask, warn_of_checks, warn_of_idle_timeout
+from ha.cli.ha.changing import FAILED_CHECK, ask_to_go_ahead, check_outage, needs_answer, warn_of_idle_timeout
 from ha.cli.ha.conventions import Mode
 from ha.cli.render import terminal
 from ha.cli.render.change_fields import record_outcome, record_plan, record_written
@@ -55,19 +55,21 @@ def write(
         if plan.is_empty:
             terminal.line("Nothing to change.")
             return None
+        is_assessed = False
         if shown is None or (shown.differences, shown.steps) != (plan.differences, plan.steps):
             if shown is not None:
                 terminal.line("The configuration has changed in the meantime, so the plan is made again.")
             show_plan(shown := plan)
-            objection = warn_of_checks(root, plan)
+            objection = FAILED_CHECK if needs_answer(check_outage(root, mode, plan), mode) else ""
             if mode.dry_run:
                 return None
             if not plan.awaits_stop:
                 warn_of_idle_timeout(mode)
             terminal.line()
             was_asked = not approved and _confirm(plan, objection, can_merge)
+            is_assessed = not was_asked  # the cluster may change during a question
         with progress_and_signals(plan):
-            applied = configuration.apply(root, plan, timeout_s=mode.timeout_s)
+            applied = configuration.apply(root, plan, timeout_s=mode.timeout_s, force=mode.force or is_assessed)
         record_written()
         terminal.line(f"Applied as revision {applied.revision}.")
         terminal.warn(*applied.warnings)
@@ -107,7 +109,7 @@ def _confirm(plan: Plan, objection: str, can_merge: bool) -> bool:
     """Ask for confirmation if the plan deletes or unsets anything, or itself causes a stop, demotion or fencing.
 
     Returns True if the user was asked. Raises ClientError if the user declines, or if there is no terminal to ask on.
-    The `objection` of a failed check or validation alone needs confirmation only on a terminal.
+    An `objection` is added to the question, or asked alone.
     """
     caused = [step for step in plan.interruptions if not step.is_due]
     harm = {
@@ -118,7 +120,7 @@ def _confirm(plan: Plan, objection: str, can_merge: bool) -> bool:
         "fences": [step.node for step in caused if step.operation == "fence"],
     }
     text = "; it ".join(f"{verb} {listed(names)}" for verb, names in harm.items() if names)
-    if objection and can_ask():
+    if objection:
         text = "; it ".join(filter(None, (text, objection)))
     if text:
         ask_to_go_ahead(text, "To keep what the file lacks, add --merge" if can_merge and plan.deletions else "")

@@ -7,7 +7,7 @@ import contextlib
 import os
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator, Sequence
 
 import click
 
@@ -18,19 +18,20 @@ from ha.cli.render.change_fields import record_plan, record_result, record_writt
 from ha.cli.render.plan import MAX_LISTED
 from ha.cli.render.terminal import Styled
 from ha.client import changes
-from ha.client.check_trial import CheckReport, may_need_trial, try_checks
+from ha.client.check_trial import CheckReport, try_checks
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.outages.assessing import assess
+from ha.client.outages.model import Assessment
 from ha.client.plan.model import Plan
 from ha.client.plan.outcome import Progress
-from ha.client.proposals import Placement, Proposal, Result, commit, enumerate_names
+from ha.client.proposals import Placement, Proposal, Result, TransientValue, commit, enumerate_names
 from ha.client.source.idle import Stalled, await_idle
 from ha.ipc.client import NotConnected
 from ha.root import Root
 
 WAITING = "waiting for the cluster"
 FAILED_CHECK = "sets a check that does not pass"
-REJECTED_PARAMETERS = "sets parameters that the agent rejects"
 
 
 def carry_out(
@@ -39,18 +40,20 @@ def carry_out(
     """Commit a proposal and report the outcome; in a dry run, only print its plan.
 
     The message `done` is printed after the write, or `unchanged` if there was nothing to write. Unless the change is
-    `approved`, a user on a terminal is asked about a check that fails, and about parameters that do.
+    `approved`, a user on a terminal is asked about a failed check that stops no service.
     """
     terminal.warn(*proposal.warnings)
-    objection = warn_of_checks(root, proposal.plan)
     if mode.dry_run:
         show_plan(proposal)
+        check_outage(root, mode, proposal.plan, transient=proposal.transient)
         return
-    if objection and not approved and can_ask():
-        ask_to_go_ahead(objection)
+    record_plan(proposal.plan, proposal.transient)
+    assessment = check_outage(root, mode, proposal.plan, transient=proposal.transient)
+    is_asking = not approved and needs_answer(assessment, mode)
+    if is_asking:
+        ask_to_go_ahead(FAILED_CHECK)
     if not proposal.plan.awaits_stop:
         warn_of_idle_timeout(mode)
-    record_plan(proposal.plan, proposal.transient)
 
     def report_written() -> None:
         if not proposal.is_empty:
@@ -59,34 +62,60 @@ def carry_out(
 
     with waiting() as on_progress:
         result = commit(
-            root, proposal, wait=mode.wait, timeout_s=mode.timeout_s, on_progress=on_progress, action=report_written
-        )
+            root, proposal, wait=mode.wait, timeout_s=mode.timeout_s, on_progress=on_progress, action=report_written,
+            force=mode.force, assessed=None if is_asking else assessment,  # the cluster may change during a question
+        )  # fmt: skip
     if result.plan is not None:
         record_plan(result.plan, proposal.transient)
     show_result(result, has_waited=mode.wait)
 
 
+def assessed(
+    root: Root, plan: Plan | None, *, transient: Sequence[TransientValue] = (), absent: Collection[str] = ()
+) -> Assessment:
+    """Assess a change, and show on a terminal that this is under way."""
+    with terminal.progress("trying checks" if plan is not None and plan.checks else "checking the change"):
+        return assess(root, plan, transient=transient, absent=absent)
+
+
+def check_outage(
+    root: Root, mode: Mode, plan: Plan | None = None, *, transient: Sequence[TransientValue] = (),
+    absent: Collection[str] = (),
+) -> Assessment:  # fmt: skip
+    """Assess a change and print the warnings. Raises OutageRefused, unless it is forced or this is a dry run."""
+    assessment = assessed(root, plan, transient=transient, absent=absent)
+    terminal.warn(*assessment.warnings)
+    if assessment.failed_checks:
+        json_answer.add_fields(failed_checks=assessment.failed_checks)
+    if assessment.harms:
+        json_answer.add_fields(refusals=assessment.harms)
+    if mode.force:
+        terminal.warn(*(harm.text for harm in assessment.harms))
+    elif mode.dry_run:
+        terminal.warn(*refusal_notices(assessment))
+    else:
+        assessment.enforce()
+    return assessment
+
+
 def tried_checks(root: Root, plan: Plan) -> CheckReport:
-    """Try the checks and parameters that the plan adds or changes, and show that on a terminal."""
-    if not may_need_trial(plan):
-        return CheckReport()
-    with terminal.progress("trying checks" if plan.checks else "checking the change"):
-        return try_checks(root, plan)
+    """Try the checks and parameters that the plan adds or changes."""
+    return try_checks(root, plan)
 
 
-def warn_of_checks(root: Root, plan: Plan) -> str:
-    """Try the plan's checks and parameters, and warn of those that did not pass.
+def warn_of_checks(root: Root, plan: Plan) -> None:
+    """Try the plan's checks and parameters, and warn of those that did not pass."""
+    terminal.warn(*tried_checks(root, plan).warnings)
 
-    Return the text for `ask_to_go_ahead` if one has failed, or else "".
-    """
-    report = tried_checks(root, plan)
-    terminal.warn(*report.warnings)
-    if report.failures:
-        json_answer.add_fields(failed_checks=report.failures)
-    objections = [FAILED_CHECK] if report.failures != report.rejections else []
-    if report.rejections:
-        objections.append(REJECTED_PARAMETERS)
-    return "; it ".join(objections)
+
+def refusal_notices(assessment: Assessment) -> list[str]:
+    """Return the warnings with which a plan says that its change would be refused."""
+    return [f"this would be refused without --force: {harm}" for harm in assessment.harms]
+
+
+def needs_answer(assessment: Assessment, mode: Mode) -> bool:
+    """Return True if a person is to be asked about a check that has failed, although it stops no service."""
+    return bool(assessment.failed_checks) and not mode.force and can_ask()
 
 
 def can_ask() -> bool:

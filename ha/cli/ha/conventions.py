@@ -61,11 +61,15 @@ class Verbs(WholeSummaries):
 
 
 class Mode(msgspec.Struct, frozen=True):
-    """The values of --dry-run, --no-wait and --timeout for a command that changes the cluster."""
+    """The values of --dry-run, --no-wait, --timeout and --force for a command that changes the cluster."""
 
     dry_run: bool
     wait: bool
     timeout_s: float
+    force: bool = False
+
+
+force_option = click.option("--force", is_flag=True, help="Go on even if that causes an outage.")
 
 
 def root_option(command: Command) -> Command:
@@ -87,14 +91,17 @@ def output_option(command: Command) -> Command:
 
 
 def change_options(command: Command) -> Command:
-    """Add --dry-run, --no-wait and --timeout. The command receives `mode: Mode`."""
+    """Add --dry-run, --no-wait, --timeout and --force. The command receives `mode: Mode`."""
 
     @functools.wraps(command)
-    def with_mode(*arguments: object, dry_run: bool, no_wait: bool, timeout: float, **options: object) -> object:
-        return command(*arguments, mode=Mode(dry_run, not no_wait, timeout), **options)
+    def with_mode(
+        *arguments: object, dry_run: bool, no_wait: bool, timeout: float, force: bool, **options: object
+    ) -> object:
+        return command(*arguments, mode=Mode(dry_run, not no_wait, timeout, force), **options)
 
     decorated: Command = with_mode
     for option in (
+        force_option,
         click.option("--timeout", type=Duration(), default=DEFAULT_TIMEOUT, show_default=True,
                      help="How long to wait for the outcome."),
         click.option("--no-wait", is_flag=True, help="Do not wait for the outcome."),
@@ -128,8 +135,8 @@ def warn_if_given(*names: str, because: str) -> None:
 
 
 def warn_of_change_options(because: str) -> None:
-    """Warn of --dry-run, --no-wait and --timeout where a verb that can change something only shows it."""
-    warn_if_given("--dry-run", "--no-wait", "--timeout", because=because)
+    """Warn of the `change_options` where a verb that can change something only shows it."""
+    warn_if_given("--dry-run", "--no-wait", "--timeout", "--force", because=because)
 
 
 def examples(*commands: str) -> str:

@@ -117,13 +117,8 @@ def attribute(
 @click.option("--port", type=click.IntRange(1, 65535), help="The port of its pacemaker-remoted (default: 3121).")
 @click.option("--reconnect-interval", metavar="TIME", help="After a loss, try to connect again at this interval.")
 @click.option("--monitor", metavar="TIME", help="How often its connection is checked (default: 60s).")
-@click.option(
-    "--force", is_flag=True, help="Add the remote node without trying it. If it is unreachable, it is fenced."
-)
 @changing_verb
-def add(
-    names: tuple[str, ...], votes: int, remote: bool, force: bool, mode: Mode, root: Root, **connection: Any
-) -> None:
+def add(names: tuple[str, ...], votes: int, remote: bool, mode: Mode, root: Root, **connection: Any) -> None:
     """Add a remote node, or only a cluster node's vote; to add a machine, use `ha cluster add-node`.
 
     That command also sets the machine up, starts it and tests it. This one is a step of the way without ssh.
@@ -133,12 +128,13 @@ def add(
     also with --no-wait. On corosync, nodes are added in corosync.conf instead.
 
     A remote node runs resources and has no vote. It is added only if its pacemaker-remoted accepts this node's
-    /etc/pacemaker/authkey. If that key is missing, the command creates it, and shows where to copy it.
+    /etc/pacemaker/authkey. If that key is missing, the command creates it, and shows where to copy it. With
+    --force, the node is added without that test.
     """
-    _check_options(names, remote, connection | {"force": force or None})
+    _check_options(names, remote, connection | {"force": mode.force or None})
     if remote:
         for name in names:
-            add_remote_node(root, name, mode, force=force, **connection)
+            add_remote_node(root, name, mode, force=mode.force, **connection)
         return
     warn_if_given("--no-wait", "--timeout", because=_AGREEMENT)
     for name in map(node_key, names):

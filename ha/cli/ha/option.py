@@ -51,17 +51,19 @@ def get(name: str, root: Root, as_json: bool) -> None:
     epilog=examples("ha option set no-quorum-policy=freeze", "ha option set maintenance-mode true --dry-run"),
 )  # fmt: skip
 @click.argument("words", metavar="NAME=VALUE...", nargs=-1, required=True)
-@click.option("--force", is_flag=True, help="Do not check the names and values, as for an option of another tool.")
 @root_option
 @change_options
-def set_command(words: Sequence[str], force: bool, root: Root, mode: Mode) -> None:
-    """Set options in one write. A single option may also be given as NAME VALUE."""
+def set_command(words: Sequence[str], root: Root, mode: Mode) -> None:
+    """Set options in one write. A single option may also be given as NAME VALUE.
+
+    With --force, the names and values are not checked either, as for an option of another tool.
+    """
     is_name_and_value = len(words) == 2 and "=" not in words[0]
     if mistyped := next((word for word in words if word.startswith("--")), None):
         raise click.NoSuchOption(mistyped)
     values = {words[0]: words[1]} if is_name_and_value else key_values(words)
     text = ", ".join(f"{name}={value}" for name, value in values.items())
-    proposal = options.set_options(root, values, force=force)
+    proposal = options.set_options(root, values, force=mode.force)
     carry_out(root, proposal, mode, f"Set {text}.", unchanged=f"Already set: {text}.")
 
 

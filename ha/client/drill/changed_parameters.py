@@ -20,6 +20,7 @@ from ha.client.drill.asking import Gap, run_jobs, unfit_nodes
 from ha.client.drill.supplies import Predecessors
 from ha.client.drill.tasks import agent_of, validation_meta
 from ha.client.errors import ClientError
+from ha.client.plan.harm import Harm
 from ha.client.plan.model import Step, configured_name
 from ha.config.name_lists import listed
 from ha.drill.model import Control, Outcome, Plan, Subject, is_below
@@ -161,8 +162,8 @@ def _outcomes(root: Root, calls: Sequence[tuple[str, Subject]]) -> list[Outcome]
     return [next(results[node], Outcome("skipped", reasons.get(node, "its report is incomplete"))) for node, _ in calls]
 
 
-def sentences(verdicts: Iterable[Verdict]) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """Return the sentences about the rejected parameters, and those about the ones that could not be validated."""
+def sentences(verdicts: Iterable[Verdict]) -> tuple[tuple[Harm, ...], tuple[str, ...]]:
+    """Return the harm of the rejected parameters, and sentences about those that could not be validated."""
     rejected: dict[tuple[str, str], list[str]] = defaultdict(list)
     unknown: dict[str, list[Change]] = defaultdict(list)
     for change, is_rejected, reason in verdicts:
@@ -171,12 +172,19 @@ def sentences(verdicts: Iterable[Verdict]) -> tuple[tuple[str, ...], tuple[str, 
         else:
             unknown[reason].append(change)
     failures = [
-        f"resource {name}: its agent rejects the new parameters on {listed(nodes)}: {reason.rstrip('.')}. "
-        f"With them, the cluster would stop {name}, and could not start it there again; correct the parameters"
+        Harm(
+            "parameters-rejected",
+            (name,),
+            f"resource {name}: its agent rejects the new parameters on {listed(nodes)}: {reason.rstrip('.')}. "
+            f"With them, the cluster would stop {name}, and could not start it there again",
+            "correct the parameters",
+        )
         for (name, reason), nodes in rejected.items()
     ]
     if more := [name for name, _ in list(rejected)[MAX_LISTED:]]:
-        failures[MAX_LISTED:] = [f"further parameters are rejected: those of {listed(more)}"]
+        failures[MAX_LISTED:] = [
+            Harm("parameters-rejected", tuple(more), f"further parameters are rejected: those of {listed(more)}", "")
+        ]
     gaps = (
         f"could not validate the new parameters of {listed(each.resource for each in group)} "
         f"on {listed(each.node for each in group)}: {reason}"

@@ -5,15 +5,37 @@ from __future__ import annotations
 
 import re
 
+from msgspec import Struct
+
 from ha.attrd.msg import UpdateAttribute
 from ha.cib.language.node_names import node_key
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.source.attributes import query, update
+from ha.client.source.cib import CibSource
+from ha.client.source.pairs import Pairs
 from ha.ipc.client import Connection, NotConnected
 from ha.root import Root
 
 ASK_TIMEOUT_MS = 30_000
+
+
+class TransientValue(Struct, frozen=True):
+    """A node attribute that lasts until its node leaves the cluster. The value None deletes it."""
+
+    node: str
+    name: str
+    value: str | None
+
+
+def write_into_status(cib: CibSource, value: TransientValue) -> None:
+    """Write the value straight into a draft or a file, which has no attrd."""
+    pairs = Pairs(cib, "status", value.node)
+    if value.value is not None:
+        pairs.set(value.name, value.value)
+    else:
+        for pair in pairs.find(value.name):
+            pairs.delete(pair)
 
 
 def set_transient(

@@ -2,6 +2,7 @@
 """What is known about fencing. `ha.client.fencing` has what changes it.
 
 reading          stonithd's status
+reported         that status, as far as it holds for a changed configuration
 arming           the cluster option that suspends fencing
 history          the history as crm_mon and stonith_admin show it
 document         the JSON form of the fencing status

@@ -60,7 +60,7 @@ def by_configuration(baseline: Baseline, lost: str) -> bytes:
     lost node.
     """
     cib = EditedCib(baseline.cib)
-    _ignore_rules_on(cib, {each.get("name", "") for each in cib.root.iterfind(_TRANSIENT)})
+    ignore_rules_on(cib, {each.get("name", "") for each in cib.root.iterfind(_TRANSIENT)})
     _remove((*cib.status.findall("node_state"), *drbd_bans_in(cib.root)))
     for name in baseline.nodes:
         cib.set_node(name, up=name != lost)
@@ -93,7 +93,7 @@ def _forget_scores(cib: EditedCib, running: Collection[tuple[str, str]]) -> None
             _remove([pair])
 
 
-def _ignore_rules_on(cib: EditedCib, attributes: Collection[str]) -> None:
+def ignore_rules_on(cib: EditedCib, attributes: Collection[str]) -> None:
     """Let the location rules that read one of these attributes ban no node, and allow all that they could."""
     for rule in cib.root.findall("configuration/constraints/rsc_location/rule"):
         read = [rule.get("score-attribute"), *(each.get("attribute") for each in rule.iter("expression"))]

@@ -158,6 +158,8 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
     differences: tuple[Difference, ...] = ()
     configuration: str = ""
     """The digest of the configuration that the plan applies to. If empty, the CIB must be at exactly `revision`."""
+    status: str = ""
+    """The digest of the status from which the steps are predicted."""
     made_at: int = 0
     """When the plan was made, in Unix seconds."""
     stop_first: tuple[str, ...] = ()

@@ -3,17 +3,22 @@
 
 from __future__ import annotations
 
+import copy
+
 from lxml import etree
+from lxml.etree import _Element as Element
 from msgspec import Struct
 
 from ha.cib.language.refusal import Refusal
-from ha.cib.model.diff import diff_of
+from ha.cib.model.diff import apply_diff, diff_of
 from ha.cib.model.document import Document
-from ha.cib.model.edit import PASSING_ATTRIBUTES
+from ha.cib.model.edit import PASSING_ATTRIBUTES, Transaction
 from ha.cib.model.validated_write import apply_write
+from ha.cib.model.version import COUNTERS
 from ha.cib.msg import Write
 from ha.cib.schema import load as load_schema
 from ha.client.exit_codes import Exit
+from ha.client.plan.current import parsed_cib
 from ha.client.plan.model import PlanError
 
 REQUEST_ID = "ha-plan"
@@ -66,3 +71,26 @@ def _copy_version_attributes(old: etree._Element, new: etree._Element) -> None:
 def _is_status(change: etree._Element) -> bool:
     path = change.get("path") or ""
     return path == "/cib/status" or path.startswith("/cib/status/")
+
+
+def patched(cib: Element, patch: str, *, damaged: bool = False) -> Element:
+    """Return a copy of `cib` with the patch applied. If it does not fit, the plan is `damaged` or else outdated."""
+    after = copy.deepcopy(cib)
+    try:
+        if patch:
+            apply_diff(Transaction(Document(after)), without_results(patch))
+    except Refusal as refusal:
+        if damaged:
+            raise PlanError(refusal.rc, f"the plan is damaged: {refusal}") from refusal
+        raise PlanError(Exit.OLD, f"the change no longer fits the configuration ({refusal})") from refusal
+    for name in COUNTERS:
+        after.set(name, cib.get(name, "0"))
+    return after
+
+
+def without_results(patch: str) -> Element:
+    """Return a patch that sets only the attributes that it changes, and leaves those that others may have set."""
+    diff = parsed_cib(patch.encode())
+    for change in diff.iterfind("change[change-list]"):
+        etree.strip_elements(change, "change-result")
+    return diff

@@ -33,6 +33,23 @@ def configuration_digest(cib: Element) -> str:
     return digest.hexdigest()
 
 
+def status_digest(cib: Element) -> str:
+    """Return a digest that changes with quorum, the nodes' states and attributes, failures and tickets.
+
+    An action that succeeds leaves it as it is, because a plan has predicted that.
+    """
+    facts = (
+        "@have-quorum | status/node_state/@*[name() != 'crm-debug-origin'] | status/tickets/*/@granted"
+        " | status/node_state/lrm/*/*/lrm_rsc_op[contains(@id, '_last_failure_')]/@transition-magic"
+    )
+    attributes = sorted(
+        (state.get("id", ""), pair.get("name", ""), pair.get("value", ""))
+        for state in cib.iterfind("status/node_state")
+        for pair in state.iterfind("transient_attributes/*/nvpair")
+    )
+    return hashlib.sha256(repr((cib.xpath(facts), attributes)).encode()).hexdigest()
+
+
 class Planner:
     """Plans one change of the <cib> element `before`. Its methods raise PlanError."""
 
@@ -84,7 +101,7 @@ class Planner:
             )  # fmt: skip
         return Plan(
             revision=edit.revision, patch=edit.patch, summary=seen.summary, steps=seen.steps, rests=seen.rests,
-            made_at=self._now_s, stop_first=stop_first, forecast=forecast,
+            status=status_digest(self._before), made_at=self._now_s, stop_first=stop_first, forecast=forecast,
             interim=configuration_digest(parse_own(edit.cib, comments=True)) if stop_first else "",
         )  # fmt: skip
 

@@ -14,9 +14,10 @@ from ha.cib.model.document import Document
 from ha.client import changes, configuration
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.fence_state.reported import fencing_of, fencing_status
 from ha.client.forecast.baseline import rehearsable
 from ha.client.forecast.settings import Settings, read_settings
-from ha.client.rehearsal.fence_devices import fence_agents, fencing_of, fencing_status
+from ha.client.rehearsal.fence_devices import fence_agents
 from ha.client.source.access import sees_whole_cib
 from ha.client.source.arbiter import read_arbiter
 from ha.client.source.cib import read_cib

@@ -48,3 +48,8 @@ def require_local_cluster() -> None:
     """Raise SourceError (102) if CIB_server or CIB_port addresses another cluster."""
     if refusal := other_cluster_refusal():
         raise SourceError(Exit.NOT_CONNECTED, str(refusal)) from refusal
+
+
+def is_live() -> bool:
+    """Return True if changes go to the running cluster, and False if they go to a file."""
+    return chosen_file() is None

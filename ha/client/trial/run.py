@@ -206,7 +206,8 @@ class Trial:
         )
 
     def _write(self, planned: Callable[[], Plan]) -> None:
-        changes.write_replanned(planned(), planned, partial(changes.write, self._root))
+        """Write a phase. `planning` has refused a trial that disturbs a service, and its end must always be written."""
+        changes.write_replanned(planned(), planned, partial(changes.write, self._root, force=True))
         self._written_at = self._clock.monotonic()
 
     def _lock(self) -> Lock:

@@ -13,11 +13,15 @@ from ha.cli.render.losses import loss_lines
 from ha.cli.render.screen import Screen
 from ha.client import nodes, resources
 from ha.client.check.shared_result import NodeCheck
+from ha.client.drill.model import Drill, result_of
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.forecast import stored
 from ha.client.forecast.baseline import settle
 from ha.client.forecast.making import make_forecast
+from ha.client.outages import playing
+from ha.client.outages.assessing import assess
+from ha.client.outages.model import Assessment
 from ha.client.problems import not_checked, warning
 from ha.client.rehearsal import background, run
 from ha.client.rehearsal.absence import rehearse_absence, rehearse_return
@@ -219,10 +223,30 @@ def test_the_dc_rehearses_again_when_a_finding_ends(node):
     assert refreshed() == (background.INTERVAL_S, True)
 
 
-def test_a_plan_with_that_start_repeats_the_warning(node):
-    expected = (f"a start in this plan would fail: {missing().text}",)
-    assert nodes.standby(node.root, ["n1"]).warnings == resources.move(node.root, "web", "n2").warnings == expected
-    assert nodes.standby(node.root, ["n2"]).warnings == ()
+def test_a_plan_with_that_start_repeats_the_warning_if_the_service_can_return(node):
+    expected = Assessment(warnings=(f"a start in this plan would fail: {missing().text}",))
+    assert assess(node.root, resources.move(node.root, "web", "n2").plan) == expected
+    assert assess(node.root, nodes.standby(node.root, ["n2"]).plan) == Assessment()
+
+
+def test_a_standby_is_refused_only_if_a_new_drill_confirms_that_the_start_fails(node, monkeypatch):
+    def assessed_after(*problems):
+        fresh = Drill((result_of("web", "n2", problems),), problems)
+        monkeypatch.setattr(playing, "drill", lambda *_, **__: fresh)
+        return assess(node.root, nodes.standby(node.root, ["n1"]).plan)
+
+    (harm,) = assessed_after(missing()).harms
+    assert harm.subjects == ("web",) and missing().text in harm.text and missing().remedy in harm.remedy
+    assert assessed_after() == Assessment()
+
+
+def test_a_finding_that_cannot_be_tested_again_refuses_nothing(node, monkeypatch):
+    def refuse(*_, **__):
+        raise ClientError(Exit.TIMEOUT, "no answer")
+
+    monkeypatch.setattr(playing, "drill", refuse)
+    found = assess(node.root, nodes.standby(node.root, ["n1"]).plan)
+    assert not found.harms and "could not test it again: no answer" in found.warnings[0]
 
 
 def test_a_roll_goes_by_the_record_if_its_drill_fails(node, monkeypatch):

@@ -86,4 +86,4 @@ def test_a_node_that_cannot_be_asked_is_a_gap(short_path):
 def test_the_instances_of_a_clone_share_one_sentence():
     verdicts = [Verdict(each, True, "bad") for each in changes(web("nic: ens18"), ["start web:0 n1", "start web:1 n2"])]
     (failure,), gaps = sentences(verdicts)
-    assert "resource web: its agent rejects the new parameters on n1, n2: bad." in failure and not gaps
+    assert "resource web: its agent rejects the new parameters on n1, n2: bad." in str(failure) and not gaps

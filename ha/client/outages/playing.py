@@ -1,0 +1,97 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Plays a change on a copy of the running cluster, with what the node's files, stonithd and the drill add to it."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+
+from lxml import etree
+from lxml.etree import _Element as Element
+from msgspec.structs import replace
+
+from ha.cib.language.node_names import node_key
+from ha.client.drill.running import drill
+from ha.client.errors import ClientError
+from ha.client.fence_state.prediction import Fencer
+from ha.client.fence_state.reported import fencing_of, fencing_status
+from ha.client.forecast.record import FailingStart
+from ha.client.forecast.settings import Settings, read_settings
+from ha.client.outages.fenceability import lost_fencing
+from ha.client.outages.model import Harm
+from ha.client.outages.services import Change
+from ha.client.source.arbiter import read_arbiter
+from ha.client.status.drills import FAILS_START
+from ha.pe.view import is_there, view_of
+from ha.root import Root
+
+DRILL_TIMEOUT_S = 60
+
+
+class Stage:
+    """The running cluster before and after one change. The methods raise ClientError, CibError or ConfigurationError.
+
+    `absent` names the members that will have stopped.
+    """
+
+    def __init__(self, root: Root, before: Element, after: Element, absent: Collection[str], now_s: int) -> None:
+        self._root, self._before, self._after, self._now_s = root, before, after, now_s
+        self._present, self._wanted = (view_of(etree.tostring(cib), now_s) for cib in (before, after))
+        members = tuple(node.name for node in self._present.nodes if is_there(node) and not node.is_remote_kind)
+        self._absent = [name for name in members if node_key(name) in map(node_key, absent)]
+        self.gaps: list[str] = []
+        """What could not be found out."""
+        self.failing: Sequence[FailingStart] = ()
+        """The failing starts that the cluster would try. `harm_to_services` sets them."""
+        self._settings = self._read_settings(members)
+
+    def _read_settings(self, members: tuple[str, ...]) -> Settings:
+        try:
+            settings = read_settings(self._root, members)[0]
+        except ClientError:
+            if self._absent:  # only quorum depends on the files, which not every user may read
+                raise
+            settings = read_settings(None, members)[0]
+        if self._absent and settings.has_tie_breaker and settings.corosync is not None:
+            settings = replace(settings, tie_votes=read_arbiter(self._root, members))  # ccm has no tie after a stop
+        reported, _ = fencing_status(self._root, fencing_of(self._after), fencing_of(self._before))
+        return replace(settings, fencing=reported)
+
+    def harm_to_fencing(self) -> list[Harm]:
+        """Return the harm of nodes that could no longer be fenced."""
+        is_pair = self._settings.is_pair
+        reported, _ = fencing_status(self._root, fencing_of(self._before), None)
+        old = Fencer(self._before, self._now_s, reported, is_pair=is_pair)
+        new = Fencer(self._after, self._now_s, self._settings.fencing, is_pair=is_pair)
+        return lost_fencing(self._present, self._wanted, old, new, absent=self._absent, is_pair=is_pair)
+
+    def harm_to_services(self, failing: Sequence[FailingStart]) -> list[Harm]:
+        """Return the harm to services and healthy nodes. Failing starts count only if a new drill confirms them."""
+        if self._settings.votes.keys() <= set(map(node_key, self._absent)):
+            return []  # the whole cluster is to stop
+        change = Change(self._present, self._wanted, self._settings, self._absent, failing)
+        harms = change.harms()
+        if harms and change.failed_starts:
+            confirmed = self._confirmed(failing, {each.resource for each in change.failed_starts})
+            change = Change(self._present, self._wanted, self._settings, self._absent, confirmed)
+            harms = change.harms()
+        self.failing = change.failed_starts
+        return harms
+
+    def _confirmed(self, failing: Sequence[FailingStart], names: Collection[str]) -> list[FailingStart]:
+        """Drill the resources again, and return the starts that still fail, with their present warnings."""
+        is_of_node = any(each.resource not in each.warning.subjects for each in failing)  # only a whole drill tests it
+        only = next(iter(names)) if len(names) == 1 and not is_of_node else None
+        try:
+            fresh = drill(self._root, only, timeout_s=DRILL_TIMEOUT_S)
+        except ClientError as error:
+            self.gaps.append(f"a start may fail (see ha status), and the drill could not test it again: {error}")
+            return []
+        self.gaps += (f"a start on {node} may fail, and it has not answered the drill" for node in fresh.failed_nodes)
+        found = {
+            (result.resource, node_key(result.node)): problem
+            for result in (*fresh.results, *fresh.nodes)
+            for problem in reversed(result.problems)
+            if problem.code in FAILS_START
+        }
+        warnings = ((each, found.get((each.resource, each.node)) or found.get(("", each.node))) for each in failing)
+        return [replace(each, warning=warning) for each, warning in warnings if warning is not None]

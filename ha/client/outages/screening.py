@@ -1,0 +1,60 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Tells cheaply which changes cannot do harm. A wrong suspicion only costs time, because `playing` decides. No I/O."""
+
+from __future__ import annotations
+
+from lxml import etree
+from lxml.etree import _Element as Element
+from msgspec.structs import replace
+
+from ha.cib.language.parse import parse_own
+from ha.client.plan.model import Plan, configured_name
+from ha.client.plan.planning import configuration_digest, status_digest
+from ha.stonith.model.configuration import Configuration, parse_configuration
+
+
+def is_prediction_current(plan: Plan, before: Element, after: Element) -> bool:
+    """Return True if nothing that the plan's actions depend on has changed since it was made."""
+    return plan.configuration in ("", configuration_digest(before)) and plan.status == status_digest(after)
+
+
+def may_leave_down(plan: Plan) -> bool:
+    """Return False if the plan fences nobody, and all that it stops comes back or was asked to stop."""
+    interruptions = plan.interruptions
+    if not interruptions:
+        return False
+    if plan.forecast is None or any(step.operation == "fence" for step in interruptions):
+        return True
+    end = plan.forecast.end
+    names = {configured_name(step.resource) for step in interruptions} - {each.name for each in plan.deletions}
+    is_any_down = any(name not in end.placements or name in end.unpromoted for name in names)
+    return is_any_down and not _only_disables(plan.patch)
+
+
+def _only_disables(patch: str) -> bool:
+    """Return True if a patch does nothing but set target-role to Stopped."""
+    for change in parse_own(patch.encode()).iterchildren("change"):
+        is_of_cib = change.get("path") == "/cib"  # its counters
+        written = change.findall("change-result/*" if change.get("operation") == "modify" else "*")
+        if not is_of_cib and not (written and all(map(_is_disabling, written))):
+            return False
+    return True
+
+
+def _is_disabling(element: Element) -> bool:
+    if element.tag == "meta_attributes":
+        return len(element) > 0 and all(map(_is_disabling, element))
+    return element.tag == "nvpair" and (element.get("name"), element.get("value")) == ("target-role", "Stopped")
+
+
+def changes_fencing(before: Element, after: Element, now_s: int) -> bool:
+    """Return True if stonithd would read the two CIBs differently. Raises ConfigurationError."""
+    old = _as_stonithd_reads(before, now_s)
+    return old.options.enabled and old != _as_stonithd_reads(after, now_s)
+
+
+def _as_stonithd_reads(cib: Element, now_s: int) -> Configuration:
+    found = parse_configuration(b"".join(map(etree.tostring, cib.iterchildren("configuration"))), now_s)
+    has_rules = any(device.sets_with_rules for device in found.devices.values())
+    reads_attributes = has_rules or any(level.attribute for level in found.levels)
+    return found if reads_attributes else replace(found, node_attributes={})
