@@ -10,9 +10,9 @@ import click
 
 from ha.cib.language.node_names import node_key
 from ha.cli.ha import applying
-from ha.cli.ha.changing import tried_checks, warn_of_checks
+from ha.cli.ha.changing import assessed, check_outage, refusal_notices
 from ha.cli.ha.command_line import UsageError
-from ha.cli.ha.conventions import Mode, examples, reading_verb, root_option, warn_if_given
+from ha.cli.ha.conventions import Mode, examples, force_option, reading_verb, root_option, warn_if_given
 from ha.cli.render import json_answer, terminal
 from ha.cli.render.change_fields import record_plan, record_written
 from ha.cli.render.plan import show_plan
@@ -87,12 +87,13 @@ def plan(
             )
     if save is not None:
         made.save(save)
-    checks = tried_checks(root, made)
-    warnings += checks.warnings
+    assessment = assessed(root, made)
+    warnings += (*assessment.warnings, *refusal_notices(assessment))
     terminal.warn(*warnings)
     if as_json:
         shown = {name: getattr(made, name) for name in ("revision", "differences", "steps", "rests")}
-        shown |= {"failed_checks": checks.failures} if checks.failures else {}
+        shown |= {"failed_checks": assessment.failed_checks} if assessment.failed_checks else {}
+        shown |= {"refusals": assessment.harms} if assessment.harms else {}
         terminal.print_json({"changed": not made.is_empty, **shown, "warnings": warnings})
         return
     show_plan(made, everything=everything)
@@ -123,6 +124,7 @@ def _plan_of_form(
 @click.option("--dry-run", is_flag=True, help="Print the plan and change nothing.")
 @click.option("--no-wait", is_flag=True, help="Do not wait for the outcome.")
 @click.option("--timeout", default="20min", metavar="DURATION", show_default=True, help="How long to wait.")
+@force_option
 @click.option("--secrets-only", is_flag=True, help="Store the file's secrets on this node, and change nothing else.")
 @click.option("--new-node", "new_nodes", multiple=True, metavar="NAME",
               help="With --dry-run: the file may name this node, which is yet to be added.")  # fmt: skip
@@ -135,6 +137,7 @@ def apply(
     dry_run: bool,
     no_wait: bool,
     timeout: str,
+    force: bool,
     secrets_only: bool,
     new_nodes: tuple[str, ...],
     file: Path,
@@ -155,11 +158,11 @@ def apply(
        65  the file is malformed
        78  the file names an unknown agent, parameter, node or the like
       103  the cluster changed after you saved or confirmed the plan; nothing is written
-      107  --yes is needed, or a deleted resource cannot be stopped
+      107  --yes or --force is needed, or a deleted resource cannot be stopped
       124  the cluster is still busy after --timeout
     """
     with ClientError.wrapping(DurationError, Exit.USAGE, "--timeout: "):
-        mode = Mode(dry_run, not no_wait, parse_duration(timeout))
+        mode = Mode(dry_run, not no_wait, parse_duration(timeout), force)
     if new_nodes and (secrets_only or not dry_run):
         raise UsageError("--new-node needs --dry-run, and excludes --secrets-only. ", "Add the node first")
     content = configuration.read(file, merge=merge)
@@ -183,7 +186,7 @@ def apply(
 
 
 def _store_secrets(root: Root, form: Form, dry_run: bool) -> None:
-    warn_if_given("--yes", "--no-wait", "--timeout", because="with --secrets-only")
+    warn_if_given("--yes", "--no-wait", "--timeout", "--force", because="with --secrets-only")
     differences = configuration.store_own_secrets(root, form, dry_run=dry_run)
     json_answer.add_fields(changed=bool(differences) and not dry_run, secrets=differences)
     for each in differences:
@@ -199,14 +202,14 @@ def _store_secrets(root: Root, form: Form, dry_run: bool) -> None:
 def _apply_exactly(root: Root, made: Plan, mode: Mode) -> None:
     """Apply a saved plan that was made from a command, rather than from a YAML file."""
     record_plan(made)
-    warn_of_checks(root, made)
+    check_outage(root, mode, made)
     if mode.dry_run:
         show_plan(made)
     elif made.is_empty:
         terminal.line("The plan changes nothing: nothing is done.")
     else:
         with applying.progress_and_signals(made):
-            revision = changes.write(root, made, timeout_s=mode.timeout_s)
+            revision = changes.write(root, made, timeout_s=mode.timeout_s, force=True)  # assessed above
         record_written()
         terminal.line(f"applied as revision {revision}")
         applying.wait(root, made, mode)
