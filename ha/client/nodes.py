@@ -9,10 +9,12 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Collection, Mapping
 
+from lxml import etree
 from msgspec import Struct
 from msgspec.structs import replace
 
 from ha.cib.language.node_names import node_key
+from ha.client.check.fence_traps import outlets_shared_with
 from ha.client.editing.given_values import Value, as_text
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
@@ -20,7 +22,7 @@ from ha.client.node_states import maintenance as maintenance
 from ha.client.node_states import online as online
 from ha.client.node_states import standby as standby
 from ha.client.node_states import unset_attribute
-from ha.client.proposals import Proposal, Proposer, TransientValue, proposes
+from ha.client.proposals import Proposal, Proposer, TransientValue, proposes, read_cluster
 from ha.client.source import cluster_layer
 from ha.client.source.cluster_layer import current_view
 from ha.client.source.names import unknown_name
@@ -120,9 +122,14 @@ def node_list(root: Root) -> NodeList:
 
 
 def check_addition(root: Root, name: str) -> None:
-    """Fail if nodes cannot be added by this program: on corosync, the error gives the steps."""
+    """Fail if the node would share its outlet with another, and on corosync, where the error gives the steps."""
     if cluster_layer.is_corosync(root):
         raise cluster_layer.adding_node(node_key(name))
+    cluster = read_cluster(root)
+    if cluster.node(name) is not None:
+        return
+    if shared := next(outlets_shared_with(node_key(name), etree.tostring(cluster.document.root)), None):
+        raise ClientError(Exit.UNSAFE, f"{shared.text}. Nothing was changed: ", shared.remedy)
 
 
 def check_deletion(root: Root, name: str) -> None:

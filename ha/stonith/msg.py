@@ -489,6 +489,8 @@ class Finding(msgspec.Struct, frozen=True):
     """For a finding about the sbd daemon of `node`: its state. One that is "running" has lost its disks."""
     wrong_slot: bool = False
     """The device's message for `node` would miss the slot that its sbd reads, or would reset another node."""
+    shared_outlet: bool = False
+    """The device is not used for `node`, because its map gives that node's outlet to another node too."""
 
 
 class SbdSlot(msgspec.Struct, frozen=True):

@@ -76,6 +76,7 @@ class Addition:
             raise occupied(node, self._machine)
         refuse(Exit.EXISTS, [f"the CIB has a node {node}"] * (node in facts.in_cib), f"Run: ha node delete {node}")
         refuse(Exit.USAGE, [f"the cluster has {MAX_NODES} nodes"] * (len(facts.votes) >= MAX_NODES), "Remove one")
+        refuse(Exit.UNSAFE, self._admission.shared_outlets(), "Correct the map first")
         situation.require_quorum()
         situation.require_all_online()
         situation.require_device_vote()
@@ -86,8 +87,6 @@ class Addition:
 
     def risks(self) -> list[str]:
         found = name_warnings(self._situation.node, self._machine, self._situation.facts.votes)
-        if self.fences:
-            found = [*found, *self._admission.risks_of_fencing()]
         return [*found, *self._situation.risks_of_return()] if self._locks_out else found
 
     def risk_of_unused_vote(self) -> str:

@@ -47,10 +47,9 @@ class Admission:
         found = self._peers.ask(self._node, requests.Inspect(self._situation.settings.layer, copy), list[str])
         refuse(Exit.UNSATISFIED, [f"on {self._node}: {text}" for text in found], "Then run the command again")
 
-    def risks_of_fencing(self) -> list[str]:
-        """Return a warning for each fence device with which the test of the fencing may hit another node."""
-        shared = outlets_shared_with(self._node, self._cluster.cib().encode())
-        return [f"{each.text}; correct the map first" for each in shared]
+    def shared_outlets(self) -> list[str]:
+        """Return a text for each fence device whose map gives this node's outlet to another node too."""
+        return [each.text for each in outlets_shared_with(self._node, self._cluster.cib().encode())]
 
     def halt(self) -> None:
         self._peers.ask(self._node, requests.Halt(self._timeout_s), object)

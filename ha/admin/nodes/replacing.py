@@ -101,7 +101,7 @@ class Replacement:
         found = self._cluster.stop_warnings(self._situation.node) if self.restarts else []
         found = [*found, *name_warnings(self._situation.node, self._machine, self._situation.facts.votes)]
         if self.fences:
-            found += self._admission.risks_of_fencing()
+            found += [f"{text}; correct the map first" for text in self._admission.shared_outlets()]
         return [*found, *self._situation.risks_of_return()] if self.locks_out else found
 
     def run(self, report: Report) -> Result:

@@ -110,16 +110,18 @@ def _rows(answer: FencingStatus, now_s: float) -> Iterator[tuple[str | Styled, .
             tested, takes = _proved(level, drills, node.node, now_s), _takes(node, level, drills)
             if level == [WATCHDOG]:
                 tested, takes = "its watchdog is active", f"{answer.watchdogs.get(node.node, 0) / 1000:.0f} s"
-            if failure := _sbd_failure(answer, node.node, level):
+            if failure := _setup_failure(answer, node.node, level):
                 tested = Styled(f"FAILED: {failure}", "bad")
             yield node.node if number == 1 else "", str(number), " + ".join(level), tested, takes
         if not node.levels:
             yield node.node, "-", Styled("none", "bad"), "never", ""
 
 
-def _sbd_failure(answer: FencingStatus, node: str, level: Sequence[str]) -> str:
-    """Return in a few words why sbd keeps this level from fencing the node, or ""."""
+def _setup_failure(answer: FencingStatus, node: str, level: Sequence[str]) -> str:
+    """Return in a few words why sbd or a map keeps this level from fencing the node, or ""."""
     findings = [each for each in answer.findings if each.node == node and each.device in level]
+    if any(each.shared_outlet for each in findings):
+        return "shared outlet"
     if any(each.sbd == "missing" for each in findings):
         return "no sbd daemon"
     return "wrong sbd slot" if any(each.wrong_slot for each in findings) else ""
@@ -182,7 +184,7 @@ def result_as_xml(answer: FencingStatus, request: Sequence[str], code: int) -> s
             element.set("self-fencing-ms", str(answer.watchdogs[node.node]))
         for number, level in enumerate(node.levels, 1):
             drills = [drill for drill in answer.drills if drill.device in level]
-            at_s = 0 if _sbd_failure(answer, node.node, level) else proved_s(level, drills, node.node)
+            at_s = 0 if _setup_failure(answer, node.node, level) else proved_s(level, drills, node.node)
             entry = etree.SubElement(element, "level", {"index": str(number), "proved-at": str(at_s)})
             for device in level:
                 etree.SubElement(entry, "device", {"id": device})

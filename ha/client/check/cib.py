@@ -116,8 +116,8 @@ def intolerant_members(reports: Mapping[str, MemberReport]) -> Iterator[Problem]
 
 
 def _is_reported(finding: ValidationFinding) -> bool:
-    """Return True if `errors` has found this mistake by its own means."""
-    if (finding.kind, finding.key) == ("no-effect", "target-role"):
+    """Return True if another check has found this mistake by its own means."""
+    if (finding.kind, finding.key) in (("no-effect", "target-role"), ("conflict", "pcmk_host_map")):
         return True
     if finding.kind == "constraint":
         return finding.severity == "error"

@@ -15,7 +15,8 @@ from ha.pe.model.document import lxml_tree
 from ha.runner.places import SYSTEM_PATH
 from ha.stonith.io.scsi_keys import FENCE_SCSI
 from ha.stonith.model.configuration import Configuration, parse_configuration
-from ha.stonith.model.device import AgentCapabilities, Device, split_outlets
+from ha.stonith.model.device import AgentCapabilities, Device
+from ha.stonith.model.shared_outlets import map_remedy, shared_outlets
 
 FENCE_MPATH = "fence_mpath"
 _SG3, _MULTIPATH = "sg3-utils (RHEL and SLES: sg3_utils)", "multipath-tools (RHEL: device-mapper-multipath)"
@@ -51,14 +52,14 @@ def fence_traps(cib: bytes) -> Iterator[Problem]:
             yield from _missing_settings(device)
             yield from _bad_keys(device, nodes)
         else:
-            yield from _shared_outlets(device, configuration.node_attributes)
+            yield from _shared_outlets(device, configuration.targets)
 
 
 def outlets_shared_with(node: str, cib: bytes) -> Iterator[Problem]:
     """Yield the warning of each fence device that gives this node's outlet to another. The node may be new."""
     configuration = _configuration(cib)
     for device in configuration.devices.values():
-        yield from _shared_outlets(device, {*configuration.node_attributes, node}, only=node)
+        yield from _shared_outlets(device, {*configuration.targets, node}, only=node)
 
 
 def _configuration(cib: bytes) -> Configuration:
@@ -66,16 +67,10 @@ def _configuration(cib: bytes) -> Configuration:
 
 
 def _shared_outlets(device: Device, nodes: Collection[str], only: str = "") -> Iterator[Problem]:
-    """Yield a warning if pcmk_host_map gives two nodes the same outlet. Other names in it may be aliases."""
-    users: dict[str, list[str]] = {}
-    for node in sorted(device.host_map.keys() & set(nodes)):
-        for outlet in set(split_outlets(device.host_map[node])):
-            users.setdefault(outlet, []).append(node)
-    if only:
-        users = {outlet: names for outlet, names in users.items() if only in names}
-    if shared := [f"{' and '.join(names)} the outlet {outlet}" for outlet, names in users.items() if len(names) > 1]:
-        text = f"pcmk_host_map gives {', and '.join(sorted(shared))}, so a fencing may switch off the wrong machine"
-        yield _warning(device, SHARED_OUTLET, text, "correct the map, or accept this warning if they do share it")
+    """Yield a warning if pcmk_host_map gives two nodes the same outlet. If `only` is set, it must be one of them."""
+    if shared := [str(each) for each in shared_outlets(device, nodes) if not only or only in each.nodes]:
+        text = f"{'; '.join(shared)}, so it can fence neither of them"
+        yield _warning(device, SHARED_OUTLET, text, map_remedy(device.id))
 
 
 def _missing_programs(device: Device) -> Iterator[Problem]:

@@ -17,6 +17,7 @@ Each other module has the rules for one subject:
     names                                    references to unknown nodes and resources
     durations, characters                    values that are valid, but probably not what was meant
     conflicts                                an address, mount or service that has two owners
+    outlets                                  an outlet of a fence device that two nodes share
     databases                                the node list of our two database agents
     effects                                  settings that have no effect
 """

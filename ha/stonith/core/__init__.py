@@ -50,6 +50,7 @@ Rules
 * A fencing through sbd's disk counts only once the lease of the target's sbd has expired.
 * A target executes its own fencing only if it is the only member.
 * A device is used only for a target that its configuration names, or that it has itself reported.
+* A device is not used for a target whose outlet its map also gives to another node.
 * A request that is repeated after a restart gets the earlier result. No device is called twice (worker recovery).
 * A delayed or refused request never counts as done, so the node's resources start nowhere else (single instance).
 * The coordinator and every executor reject requests from older membership views (single DC).

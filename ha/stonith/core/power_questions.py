@@ -131,6 +131,8 @@ class PowerQuestions:
         for device in devices:
             if obstacle := device_obstacle(device, self._registry.metadata(device.agent)):
                 return Question(obstacle=obstacle)
+            if shared := self._registry.shared_outlet(device, target):
+                return Question(obstacle=str(shared))
         started_on = self._started.nodes_of(devices[0].id)
         for node in sorted(self._responding_members(), key=lambda name: name not in started_on):
             if node != target and all(

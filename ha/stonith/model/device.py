@@ -226,12 +226,13 @@ class Device(Struct, frozen=True):
             argument = self.host_argument(metadata)
             if argument and not self._configured_outlet(argument):
                 options[argument] = self.outlet(target, metadata)
-            elif not argument and target in self.host_map and not self._refuses_outlet:
+            elif not argument and target in self.host_map and not self.refuses_outlet:
                 options.setdefault("port", self.host_map[target])  # the agent may read it without declaring it
         return options
 
     @property
-    def _refuses_outlet(self) -> bool:
+    def refuses_outlet(self) -> bool:
+        """True if the agent is given no outlet, whatever pcmk_host_map says."""
         return self.agent == FENCE_LEGACY or self._word("pcmk_host_argument") == "none"
 
     def _nodename(self, target: str, metadata: AgentCapabilities) -> str:
@@ -261,7 +262,7 @@ class Device(Struct, frozen=True):
     def host_argument(self, metadata: AgentCapabilities) -> str:
         """Return the option that names the target's outlet, or "" if the agent takes none."""
         configured = self.parameters.get("pcmk_host_argument", "")
-        if self._refuses_outlet:
+        if self.refuses_outlet:
             return ""
         if self.is_plugin(metadata) and configured in ("", "nodename", *PORT):
             return PLUGIN_TARGET

@@ -11,7 +11,9 @@ from collections.abc import Callable
 from ha.stonith.model.configuration import Configuration
 from ha.stonith.model.device import FENCE_WATCHDOG, AgentCapabilities, Device, split_outlets
 from ha.stonith.model.execution import FenceMetadata
+from ha.stonith.model.sbd import uses_sbd
 from ha.stonith.model.sbd_coverage import SbdCoverage
+from ha.stonith.model.shared_outlets import SharedOutlet, shared_outlets
 from ha.stonith.model.watchdog_reliance import why_no_peer_relies
 from ha.stonith.msg import FenceAction
 
@@ -51,10 +53,23 @@ class FenceDevices:
         return watchdog if device_id == watchdog.id else self.configuration.devices.get(device_id)
 
     def objection(self, device_id: str, target: str, action: str) -> str:
-        """Return why a success of the device would not mean that the target is down, or "" if it would."""
+        """Return why the device would hit another node, or would succeed with the target running, or else ""."""
         if device_id == self.configuration.watchdog.id and target in self.configuration.remote_nodes:
             return NO_REMOTE_WATCHDOG
-        return self._sbd.objection(self.device(device_id), target, action)
+        device = self.configuration.devices.get(device_id)
+        if device is None or (action == "on" and device.needs_unfencing(self.metadata(device.agent))):
+            return ""
+        shared = self.shared_outlet(device, target)
+        return str(shared) if shared else self._sbd.objection(device, target, action)
+
+    def shared_outlet(self, device: Device, target: str) -> SharedOutlet | None:
+        """Return an outlet of the target that the device's map also gives to another node.
+
+        For sbd, a node that has reported its slot does not count, because the report shows which message resets it.
+        """
+        known = self._sbd.slots() if uses_sbd(device) else {}
+        nodes = {target, *self.configuration.targets.difference(known)}
+        return next((each for each in shared_outlets(device, nodes) if target in each.nodes), None)
 
     def self_fencing_ms(self, device_id: str, target: str) -> int:
         """Return the time that the target's watchdog needs to reset it after its loss.

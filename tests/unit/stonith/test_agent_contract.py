@@ -116,7 +116,7 @@ def test_a_complete_device_gets_no_warning(agent, parameters):
     ("agent", "parameters", "words"),
     [
         ("fence_apc", {"action": "status"}, "dev: action=status is ignored"),
-        ("fence_apc", {"pcmk_host_map": "n1:1,2;n2:2,3"}, "gives n1 and n2 the outlet 2, so a fencing may"),
+        ("fence_apc", {"pcmk_host_map": "n1:1,2;n2:2,3"}, "gives n1 and n2 the outlet 2, so it can fence neither"),
         ("fence_apc", {"pcmk_reboot_action": "on"}, "dev: pcmk_reboot_action=on is ignored"),
         ("fence_scsi", SCSI | {"sg_persist_path": "/absent/sg_persist"}, "needs /absent/sg_persist"),
         ("fence_scsi", SCSI | {"key": "1"}, "same reservation key for n1, n2"),
