@@ -23,6 +23,7 @@ from ha.config.validation.finding import Finding
 from ha.config.validation.names import known_members, node_findings, resource_findings
 from ha.config.validation.node_attributes import configuration_with, misspelt_node_attributes
 from ha.config.validation.operations import operation_findings
+from ha.config.validation.outlets import outlet_findings
 from ha.config.validation.parameter_values import parameter_value_findings
 from ha.config.validation.parameters import agent_findings
 from ha.config.validation.preflight import preflight_findings
@@ -110,6 +111,7 @@ def _findings(
     yield from ability_findings(tree, catalog)
     yield from misspelt_node_attributes(tree)
     yield from node_findings(tree, members)
+    yield from outlet_findings(tree, members)
     yield from database_findings(tree, members)
     yield from remote_node_findings(tree, members)
     unknown = {(each.element, each.key) for each in about_agents if each.kind == "parameter"}

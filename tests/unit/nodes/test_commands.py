@@ -151,16 +151,14 @@ def map_outlets(world, outlets):
     world.cib = lambda: cib(nodes=["n1", "n2", "n3"], resources=device).decode()
 
 
-def test_a_new_node_with_the_outlet_of_another_gets_a_warning_and_no_refusal(machines):
+def test_a_new_node_with_the_outlet_of_another_is_refused(machines):
     world = machines(3).create()
-    map_outlets(world, "n1:1;n2:1;n3:3;n4:4")
-    assert world.addition(ADD).risks() == []
     map_outlets(world, "n1:1;n2:2;n3:4;n4:4")
-    addition = world.addition(ADD)
-    (warning,) = addition.risks()
-    assert "gives n3 and n4 the outlet 4, " in warning and "; correct the map first" in warning
-    assert not world.fenced
-    addition.run(print)
+    with pytest.raises(ClientError, match="gives n3 and n4 the outlet 4, ") as refusal:
+        world.addition(ADD)
+    assert refusal.value.code == Exit.UNSAFE and not world.fenced
+    map_outlets(world, "n1:1;n2:1;n3:3;n4:4")  # a mistake that does not concern the new node
+    world.addition(ADD).run(print)
     assert world.fenced == [world["n4"]]
 
 
