@@ -140,6 +140,16 @@ def parse_mounts(data: bytes) -> list[Mount]:
     ]
 
 
+def parse_exclusive_flocks(data: bytes) -> list[tuple[int, int]]:
+    """Return the pid and the file's inode number for each exclusive flock in /proc/locks. A waiter has other fields."""
+    lines = (line.split() for line in data.split(b"\n"))
+    return [
+        (int(fields[4]), int(fields[5].rpartition(b":")[2]))
+        for fields in lines
+        if fields[1:4] == [b"FLOCK", b"ADVISORY", b"WRITE"]
+    ]
+
+
 # Reading -------------------------------------------------------------------------------------------------------------
 
 
@@ -169,6 +179,14 @@ def has_booted_in_fips_mode() -> bool:
 def pids(top: str | Path = PROC) -> list[int]:
     """Return the pids of all visible processes, in ascending order."""
     return sorted(int(name) for name in os.listdir(top) if name.isdecimal())
+
+
+def exclusive_lockers(inode: int) -> list[int]:
+    """Return the visible processes that hold an exclusive flock on a file with this inode number, on any device.
+
+    The device is not compared, because btrfs and overlayfs report another one here than to stat(2).
+    """
+    return [pid for pid, locked in parse_exclusive_flocks(read(PROC / "locks")) if locked == inode and pid > 0]
 
 
 class Process:

@@ -3,14 +3,20 @@
 
 from __future__ import annotations
 
+import contextlib
+import errno
 import fcntl
 import os
 import signal
+import time
 from collections.abc import Callable
 from pathlib import Path
 from types import FrameType, TracebackType
 
+from ha.lib import proc
+
 MAX_PID_DIGITS = 20
+HOLDER_ATTEMPTS = 20
 
 
 class AlreadyRunning(Exception):
@@ -115,6 +121,33 @@ def read_pid(path: Path) -> int | None:
     return int(text) if text.isdigit() else None
 
 
+def locker(path: Path) -> int | None:
+    """Return the pid of the process that has locked a pid file, without touching the lock. Raises OSError.
+
+    The kernel's table decides, because the file may have been emptied or overwritten. If the process is not visible
+    there, the number in the file is returned.
+    """
+    named = read_pid(path)
+    try:
+        candidates = proc.exclusive_lockers(path.stat().st_ino)
+    except (FileNotFoundError, PermissionError):  # rmd has removed the file, or /proc is restricted
+        return named
+    if named in candidates:
+        return named
+    return next((pid for pid in candidates if _has_open(pid, path)), named)
+
+
+def _has_open(pid: int, path: Path) -> bool:
+    """Compare by name, because a stat(2) of the process's other files could hang."""
+    wanted = os.path.realpath(path)
+    with contextlib.suppress(*proc.GONE, PermissionError):
+        for link in proc.Process(pid).descriptors():
+            with contextlib.suppress(*proc.GONE):
+                if os.readlink(link) == wanted:
+                    return True
+    return False
+
+
 def holder(path: Path, if_unlocked: Callable[[], None] = lambda: None) -> int | None:
     """Return the pid of the rmd that has locked this pid file, or None if it is not locked. Raises OSError.
 
@@ -125,11 +158,22 @@ def holder(path: Path, if_unlocked: Callable[[], None] = lambda: None) -> int | 
     except (FileNotFoundError, NotADirectoryError):
         return None
     try:
-        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except BlockingIOError:
-        return read_pid(path)
-    else:
-        if_unlocked()
+        for _ in range(HOLDER_ATTEMPTS):
+            if _test_lock(descriptor):
+                if_unlocked()
+                return None
+            if (pid := locker(path)) or not _same_file(descriptor, path):
+                return pid
+            time.sleep(0.01)  # rmd is about to write its pid, or has just exited
     finally:
         os.close(descriptor)
-    return None
+    raise OSError(errno.EBUSY, "it is locked, but does not name the process", str(path))
+
+
+def _test_lock(descriptor: int) -> bool:
+    """Return True if no rmd has the lock. The test takes a shared one, so that another test does not mistake it."""
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_SH | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return False
+    return True

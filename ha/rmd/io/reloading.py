@@ -122,7 +122,7 @@ class NodeReload:
         if (self._root.run_dir / STOP_ASKED).exists():
             raise ReloadFailed("cannot reload: this node is stopping")
         # Read without testing the lock, which could take it from a successor.
-        if pidfile.read_pid(self._root.run_dir / "rmd.pid") != self._pid or not _is_alive(self._pid):
+        if pidfile.locker(self._root.run_dir / "rmd.pid") != self._pid or not _is_alive(self._pid):
             raise ReloadFailed(
                 f"rmd has exited during the reload, so the node has stopped or runs its former code; {self._see_log}"
             )
