@@ -9,6 +9,7 @@ from typing import Protocol
 
 from ha.admin.kit import systemd
 from ha.admin.kit.programs import execute
+from ha.admin.kit.progress import wait_while
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.process.remote_shell import run_on
@@ -18,7 +19,11 @@ from ha.heartbeat.msg import GetNodes, Nodes
 from ha.ipc.client import listens
 from ha.rmd.io import pidfile
 from ha.rmd.io.reloading import NodeReload, ReloadFailed
+from ha.rmd.io.stopping import STOP_ASKED, running_rmd
 from ha.root import Root
+
+STOP_TIMEOUT_S = 300
+"""How long a start waits for a stop that is in progress, unless it has a timeout of its own."""
 
 
 class Machines(Protocol):
@@ -49,10 +54,25 @@ def is_running(root: Root) -> bool:
     return bool(_pid_of_rmd(root))
 
 
-def _pid_of_rmd(root: Root) -> int | None:
+def is_stopping(root: Root) -> bool:
+    """Return True if this node still runs, but has begun to stop."""
+    return is_running(root) and (root.run_dir / STOP_ASKED).exists()
+
+
+def needs_stop(root: Root) -> bool:
+    """Return True if this node runs, also if its rmd has just died and is being replaced."""
+    if _pid_of_rmd(root, awaits_successor=True):
+        return True
+    if listens(root.socket_address("rmd")):
+        text = f"rmd runs on this node, but {root.run_dir / 'rmd.pid'} has been removed or replaced: "
+        raise ClientError(Exit.ERROR, text, "stop the node with `systemctl stop heartbeat`, or send SIGTERM to rmd")
+    return False
+
+
+def _pid_of_rmd(root: Root, *, awaits_successor: bool = False) -> int | None:
     path = root.run_dir / "rmd.pid"
     try:
-        return pidfile.holder(path)
+        return running_rmd(root) if awaits_successor else pidfile.holder(path)
     except OSError as error:
         raise ClientError(Exit.ERROR, f"cannot find the state of this node: {path}: {error.strerror}") from error
 
@@ -81,7 +101,8 @@ def configured_nodes(root: Root) -> list[str]:
 
 
 def start_local(root: Root, timeout_s: float | None = None) -> None:
-    """Start this node unless it runs, and do not wait until it has joined."""
+    """Start this node unless it runs, and do not wait until it has joined. A stop in progress ends first."""
+    await_end_of_stop(root, timeout_s or STOP_TIMEOUT_S)
     if not is_running(root):
         # The unit stops the node cleanly when the machine shuts down.
         has_unit = systemd.has_units(root) and not execute("systemctl", "cat", systemd.HEARTBEAT).returncode
@@ -93,10 +114,19 @@ def start_local(root: Root, timeout_s: float | None = None) -> None:
             raise
 
 
+def await_end_of_stop(root: Root, timeout_s: float) -> None:
+    if wait_while(lambda: is_stopping(root), timeout_s):
+        raise _still_stopping(timeout_s)
+
+
+def _still_stopping(timeout_s: float | None) -> ClientError:
+    return ClientError(Exit.TIMEOUT, f"the node is still stopping after {timeout_s:g} s", "see ha status")
+
+
 def stop_local(root: Root, *, wait: bool = True, timeout_s: float | None = None) -> str:
     """Stop this node, whose resources move to the others first. Return rmd's warnings, if any.
 
-    The stop goes on if this process stops waiting for it.
+    The stop goes on if this process stops waiting for it. Without `wait`, this returns when rmd has begun to stop.
     """
     output = subprocess.PIPE if wait else subprocess.DEVNULL
     stopper = subprocess.Popen(
@@ -104,11 +134,15 @@ def stop_local(root: Root, *, wait: bool = True, timeout_s: float | None = None)
         start_new_session=True,
     )  # fmt: skip
     if not wait:
+        if wait_while(lambda: stopper.poll() is None and not is_stopping(root), timeout_s or STOP_TIMEOUT_S):
+            raise ClientError(Exit.TIMEOUT, "rmd has not begun to stop this node", "see ha log show")
+        if stopper.returncode:
+            raise ClientError(Exit.ERROR, "cannot stop this node", "for the cause, run: rmd --stop")
         return ""
     try:
         _, messages = stopper.communicate(timeout=timeout_s)
     except subprocess.TimeoutExpired as error:
-        raise ClientError(Exit.TIMEOUT, f"the node is still stopping after {timeout_s:g} s", "see ha status") from error
+        raise _still_stopping(timeout_s) from error
     if stopper.returncode:
         raise ClientError(Exit.ERROR, f"cannot stop this node: {messages.strip()}")
     return messages.strip()

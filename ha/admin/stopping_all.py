@@ -3,13 +3,14 @@
 
 from __future__ import annotations
 
+import contextlib
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 
 from ha.admin.kit.peers import on_all
 from ha.admin.kit.progress import wait_while
 from ha.admin.lifecycle import Machines, active_nodes
-from ha.attrd.model import STOPPING
+from ha.attrd.model import STOPPING, WAS_IN_STANDBY
 from ha.cib.language.ids import derive_id
 from ha.cib.language.node_names import node_key
 from ha.cib.language.xml_text import quoteattr
@@ -22,7 +23,9 @@ from ha.client.proposals import Goal, Proposal, Proposer, Result, TransientValue
 from ha.client.source.cib import connect
 from ha.client.source.cluster_layer import current_view
 from ha.client.source.workers import require_running_cluster
-from ha.client.status.own_standby import nodes_in_stop_standby
+from ha.client.status.own_standby import has_transient_standby, nodes_in_stop_standby
+from ha.crm.model.status import xpath_literal
+from ha.pe.model.cluster import Cluster
 from ha.pe.view import is_there
 from ha.rmd.io.mode import haresources_mode
 from ha.root import Root
@@ -67,14 +70,41 @@ def stop_all_resources(
         editor = Editor(cib)
         ids = {each.name: each.id for each in editor.cluster.nodes}
         states = "".join(_standby_state(ids[each.node]) for each in proposal.transient)
-        for each in proposal.transient:
-            set_transient(root, each.node, STOPPING, "true")
+        for name, mark in stop_marks(editor.cluster, [each.node for each in proposal.transient]).items():
+            set_transient(root, name, STOPPING, mark)
         return commit(
             root, proposal, timeout_s=timeout_s, on_progress=on_progress,
             before=lambda: editor.write("modify", f"<status>{states}</status>", scope="status"),
         )  # fmt: skip
     finally:
         cib.close()
+
+
+def stop_marks(cluster: Cluster, names: Collection[str]) -> dict[str, str]:
+    """Return the value of STOPPING for each of these nodes, except those that an earlier stop has put into standby."""
+    marked = set(nodes_in_stop_standby(cluster))
+    return {
+        name: WAS_IN_STANDBY if has_transient_standby(cluster, name) else "true" for name in names if name not in marked
+    }
+
+
+def end_stop_standby(root: Root, names: Collection[str]) -> bool:
+    """End the standby in which an interrupted stop has left these nodes, and return True if there was any.
+
+    One write of the CIB comes first, as in `stop_all_resources`, or all resources would start on the first node.
+    """
+    marked = [each for each in read_cluster(root).nodes if node_key(each.name) in names and STOPPING in each.attributes]
+    own = [each for each in marked if each.attributes[STOPPING] != WAS_IN_STANDBY]
+    if own:
+        states = " or ".join(f"@id={xpath_literal(each.id)}" for each in own)
+        pairs = f"/cib/status/node_state[{states}]/transient_attributes/instance_attributes/nvpair[@name='standby']"
+        with contextlib.closing(connect(root, "ha")) as cib:
+            Editor(cib).write("delete-all", "", xpath=pairs)
+    for node in own:
+        set_transient(root, node.name, "standby", None)
+    for node in marked:
+        set_transient(root, node.name, STOPPING, None)
+    return bool(own)
 
 
 def _standby_state(node_id: str) -> str:

@@ -30,6 +30,8 @@ REQUEST_ID_LIMIT = 4_096
 REMOTE_SETS_PATH = "/cib/status/node_state[@remote_node='true']/transient_attributes"
 STOPPING = "#stopping"
 """The attribute by which `ha cluster stop --all` marks the transient standby of a node as its own."""
+WAS_IN_STANDBY = "was-in-standby"
+"""The value of STOPPING on a node that had a transient standby before the stop. That standby is the operator's."""
 UTILIZATION = "<utilization>"
 """The prefix of a utilization attribute's name in attrd's table. No valid name begins with it.
 

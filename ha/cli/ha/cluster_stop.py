@@ -33,7 +33,7 @@ def stop(everywhere: bool, mode: Mode, root: Root) -> None:
     """
     require_running_cluster("ha cluster stop")
     own = root.node_name()
-    if not lifecycle.is_running(root):
+    if not lifecycle.needs_stop(root):
         if everywhere:
             remedy = "run this on a node where it does"
             raise ClientError(Exit.NOT_CONNECTED, f"the cluster does not run on {own}", remedy)
@@ -69,7 +69,7 @@ def _stop_others(root: Root, mode: Mode, has_crm: bool) -> None:
                 result = stopping_all.stop_all_resources(root, timeout_s=mode.timeout_s, on_progress=on_progress)
             show_result(result)
         except ClientError as error:
-            remedy = f"To end their standby, run: ha node online {' '.join(listed)}"
+            remedy = "To run the resources again, run: ha cluster start --all"
             raise caused_by([error], f"{error}\nno node was stopped. ", remedy) from error
     with terminal.progress("stopping the other nodes"):
         stopped = stopping_all.stop_others(root, machines_of(root), timeout_s=mode.timeout_s)

@@ -26,6 +26,7 @@ class Playground:
         self._folder = folder
 
     def start(self, node: str) -> None:
+        lifecycle.await_end_of_stop(Root.choose(self._folder / node), lifecycle.STOP_TIMEOUT_S)
         with ClientError.wrapping(PlaygroundError, Exit.UNAVAILABLE):
             control.order(layout.load(self._folder), f"on {node}")
 
@@ -45,8 +46,9 @@ def machines_of(root: Root) -> lifecycle.Machines:
 def start(everywhere: bool, mode: Mode, root: Root) -> None:
     """Start the cluster on this node, or on all.
 
-    The command waits until the nodes have joined and the resources run. To start at boot, run `systemctl enable
-    heartbeat` on each node.
+    The command waits until the nodes have joined and the resources run. With --all, it fails if a resource that should
+    run does not. It undoes an interrupted `ha cluster stop --all`. To start at boot, run `systemctl enable heartbeat`
+    on each node.
     """
     require_running_cluster("ha cluster start")
     names = lifecycle.configured_nodes(root) if everywhere else [root.node_name()]

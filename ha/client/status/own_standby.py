@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from ha.attrd.model import STOPPING
 from ha.cib.language.node_names import node_key
+from ha.cib.language.values import is_true
 from ha.client.errors import ClientError
 from ha.client.forecast.record import SUSPENDED
 from ha.client.problems import Problem
@@ -36,6 +37,12 @@ def nodes_in_stop_standby(cluster: Cluster) -> Iterator[str]:
         node = cluster.node(state.get("uname"))
         if node is not None and STOPPING in node.attributes and state.find(_TRANSIENT_STANDBY) is not None:
             yield node.name
+
+
+def has_transient_standby(cluster: Cluster, name: str) -> bool:
+    """Return True if the node is in a standby that ends when it leaves the cluster."""
+    states = (each for each in cluster.document.root.iterfind("status/node_state") if each.get("uname") == name)
+    return any(is_true(pair.get("value")) for state in states for pair in state.iterfind(_TRANSIENT_STANDBY))
 
 
 def _remedies(cluster: Cluster) -> Iterator[tuple[str, str]]:
