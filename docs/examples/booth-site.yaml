@@ -6,7 +6,7 @@ defaults:
 resources:
   booth:
     group:
-      - booth-address: {agent: IPaddr2, params: {ip: 192.0.2.50, cidr_netmask: 24}, requires-link: auto}
+      - booth-address: {agent: IPaddr2, params: {ip: 192.0.2.50, cidr_netmask: 24}}
       - boothd: {agent: "ocf:pacemaker:booth-site", monitor: 10s}
   service: {agent: Dummy}
 constraints:

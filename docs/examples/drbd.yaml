@@ -17,7 +17,7 @@ resources:
     meta: {resource-stickiness: 100}
     group:
       - disk: {agent: Filesystem, params: {device: /dev/drbd0, directory: /srv/files, fstype: ext4}}
-      - files-address: {agent: IPaddr2, params: {ip: 192.0.2.130, cidr_netmask: 24}, requires-link: auto}
+      - files-address: {agent: IPaddr2, params: {ip: 192.0.2.130, cidr_netmask: 24}}
       - ftp: {agent: "service:vsftpd", monitor: 10s}
 
 constraints:

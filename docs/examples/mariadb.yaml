@@ -17,7 +17,6 @@ resources:
   mariadb-address:
     agent: IPaddr2
     params: {ip: 192.0.2.101, cidr_netmask: 24}
-    requires-link: auto
     monitor: {interval: 10s, timeout: 20s}
 
 constraints:

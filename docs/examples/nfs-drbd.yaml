@@ -20,7 +20,6 @@ resources:
       - nfs-address:
           agent: IPaddr2
           params: {ip: 192.0.2.140, cidr_netmask: 24}
-          requires-link: auto
 
 constraints:
   - colocation: {resource: nfs, with: nfs-mirror, with-role: Promoted}

@@ -16,4 +16,3 @@ resources:
       - nfs-address:
           agent: IPaddr2
           params: {ip: 192.0.2.140, cidr_netmask: 24}
-          requires-link: auto

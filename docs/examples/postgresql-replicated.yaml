@@ -18,7 +18,6 @@ resources:
   postgresql-address:
     agent: IPaddr2
     params: {ip: 192.0.2.200, cidr_netmask: 24}
-    requires-link: auto
     monitor: {interval: 10s, timeout: 20s}
 
 constraints:

@@ -10,6 +10,5 @@ resources:
     agent: IPaddr2
     params: {ip: 192.0.2.100, cidr_netmask: 24}
     monitor: {interval: 10s, tolerate-timeouts: 2}
-    requires-link: auto
 constraints:
   - colocation: {resource: proxy-address, with: proxy-clone}

@@ -15,7 +15,6 @@ resources:
   redis-address:
     agent: IPaddr2
     params: {ip: 192.0.2.102, cidr_netmask: 24}
-    requires-link: auto
     monitor: {interval: 10s, timeout: 20s}
 
 constraints:

@@ -7,9 +7,6 @@
         <instance_attributes id="web-address-parameters">
           <nvpair id="web-address-ip" name="ip" value="127.0.0.77"/>
         </instance_attributes>
-        <meta_attributes id="web-address-meta">
-          <nvpair id="web-address-requires-link" name="requires-link" value="auto"/>
-        </meta_attributes>
         <operations>
           <op id="web-address-monitor" name="monitor" interval="5s" timeout="20s"/>
         </operations>

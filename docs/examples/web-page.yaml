@@ -6,7 +6,6 @@ resources:
       - web-address:
           agent: Address
           params: {ip: 127.0.0.77}
-          requires-link: auto
           monitor: 5s
       - web-page:
           agent: WebPage

@@ -13,7 +13,6 @@ CONFIGURATION = f"""resources:
   vip:
     agent: IPaddr2
     params: {{ip: {ADDRESS}, nic: clients, cidr_netmask: 24}}
-    requires-link: auto
     monitor: 1s
 """
 ADD = "ip link add clients up type veth peer name switch && ip link set switch up"

@@ -27,7 +27,7 @@ OUTAGES = {"deleted": (), "off": (Interface("eth1", False, False, OWN),), "flush
 
 
 def address(params="", meta="migration-threshold=1"):
-    settings = f"params ip=192.0.2.100 {params} meta requires-link=auto {meta}"
+    settings = f"params ip=192.0.2.100 {params} meta {meta}"
     return f"primitive vip ocf:heartbeat:IPaddr2 {settings} op monitor interval=10s"
 
 

@@ -94,8 +94,8 @@ RESOURCE_META = _table(
     ),
     MetaAttribute(
         "requires-link", Topic.PLACEMENT, _LINK, "",
-        "Avoid a node on which this network interface has no carrier: a name, or auto for the interface that leads to"
-        " the parameter ip",
+        "Avoid a node on which this network interface has no carrier: a name, false, or auto for the interface that"
+        " leads to the parameter ip. An address has auto by default",
         is_yaml_key=True, loss=_NO_LINK,
     ),
     MetaAttribute(

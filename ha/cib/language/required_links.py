@@ -3,6 +3,7 @@
 
 A resource's *target* is the interface, or the address whose interface, it requires. The DC lists all targets in the
 shared record WANTED. Each node's attrd watches them, and keeps their state in its transient attribute CARRIERS.
+An address that has no value of its own has the value AUTO.
 """
 
 from __future__ import annotations
@@ -12,10 +13,12 @@ from collections.abc import Mapping
 from enum import Enum
 from typing import NamedTuple
 
-from ha.cib.language.value_types import LINK
+from ha.cib.language.value_types import INTERFACE
 
 REQUIRES_LINK = "requires-link"
 AUTO = "auto"
+ADDRESS_PARAMETERS = {"Address": "ip", "IPaddr": "ip", "IPaddr2": "ip", "IPv6addr": "ipv6addr"}
+"""The OCF agents that put an address on an interface, and the parameter that has it."""
 WANTED = ("#links", "#required")
 """The node and the name of the private attribute that lists the targets, separated by spaces."""
 CARRIERS = "#carriers"
@@ -34,6 +37,7 @@ RETURN_MS = 10_000
 """A carrier that has returned attracts no running resource for this long, because the other nodes' may follow."""
 
 _ADDRESS = re.compile(r"[0-9A-Fa-f:.]{2,45}")
+_IPV4_ADDRESS = re.compile(r"[0-9]{1,3}(\.[0-9]{1,3}){3}")
 _FAILURE = re.compile(r"(waiting|ended) (\S+) ([^\s/]+)/(\S*)")
 _COUNT = re.compile(r" (start|monitor)_([0-9]{1,18})=([0-9]{1,18})")
 
@@ -94,19 +98,27 @@ def read_link_failure(text: str | None) -> LinkFailure | None:
 _STATES = {state.value: state for state in State}
 
 
+def default_value(agent_type: str | None) -> str:
+    """Return the value of requires-link for a resource that has none."""
+    return AUTO if agent_type in ADDRESS_PARAMETERS else ""
+
+
 def target_of(value: str, parameters: Mapping[str, str]) -> str:
-    """Return the target for a value of requires-link and a resource's parameters, or "" if there is no valid one."""
+    """Return the target for a value of requires-link and a resource's parameters, or "" if it requires no link."""
     if value.lower() != AUTO:
-        return value if LINK.accepts(value) else ""
+        return value if INTERFACE.accepts(value) else ""
     if nic := parameters.get("nic", "").partition(":")[0]:
-        return nic if LINK.accepts(nic) else ""
+        return nic if INTERFACE.accepts(nic) else ""
     return address_of(parameters)
 
 
 def address_of(parameters: Mapping[str, str]) -> str:
-    """Return the address in a resource's parameter ip, or ""."""
-    address = parameters.get("ip", "").partition("/")[0]
-    return address if _ADDRESS.fullmatch(address) else ""
+    """Return the address in a resource's parameters, or "". A script of the class heartbeat has it as argument 1."""
+    address = (parameters.get("ip") or parameters.get("ipv6addr", "")).partition("/")[0]
+    if _ADDRESS.fullmatch(address):
+        return address
+    argument = parameters.get("1", "").partition("/")[0]
+    return argument if _IPV4_ADDRESS.fullmatch(argument) else ""
 
 
 def links_text(links: Mapping[str, Link]) -> str:

@@ -64,9 +64,12 @@ HEALTH = ValueType("red, yellow, green or a score", scores.is_score)
 DATE = ValueType("an ISO 8601 date such as 2030-01-31 or '2030-01-31 18:00:00 +01:00'", dates.is_date)
 DURATION = ValueType("a duration such as 10s, 2min or PT5M", _is_duration)
 SIGNED_DURATION = ValueType(DURATION.expected, lambda text: values.exact_milliseconds(text) is not None)
-LINK = ValueType(
-    "auto, or the name of a network interface such as eth0",
+INTERFACE = ValueType(
+    "the name of a network interface such as eth0",
     lambda text: re.fullmatch(r"[\w.+-]{1,15}", text, re.ASCII) is not None and values.boolean(text) is None,
+)
+LINK = ValueType(
+    f"auto, false, or {INTERFACE.expected}", lambda text: INTERFACE.accepts(text) or values.boolean(text) is False
 )
 
 

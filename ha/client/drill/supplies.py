@@ -15,7 +15,7 @@ from itertools import pairwise
 
 from msgspec import Struct
 
-from ha.config.validation.parameter_values import ADDRESS_PARAMETERS
+from ha.cib.language.required_links import ADDRESS_PARAMETERS
 from ha.pe.core.configuration.operations import parameters
 from ha.pe.model.cluster import Cluster, Node, Resource
 from ha.pe.model.resource import with_descendants

@@ -20,9 +20,10 @@ from ha.client.problems import Problem, not_checked, warning
 from ha.client.status.model import Finding
 from ha.config.name_lists import listed
 from ha.pe.core.configuration.operations import parameters
-from ha.pe.core.placement.required_links import link_on, needs_link_now
+from ha.pe.core.placement.required_links import link_on, link_value, needs_link_now, target_on
 from ha.pe.core.status.failcounts import history_name
 from ha.pe.model.cluster import Cluster, Node, Resource
+from ha.pe.model.links import links_of
 from ha.pe.possible_nodes import possible_nodes
 from ha.pe.view import disabled, is_there, primitives
 
@@ -43,8 +44,7 @@ def carrier_findings(cluster: Cluster) -> Iterator[Finding]:
     for (node, subject), users in down.items():
         yield _warning(node, subject, [part for part, _, _ in users], *users[0][1:])
     if silent:
-        needs = "which needs a cluster node and a DC of release 0.4.0 or later"
-        text = f"no carrier is reported for {REQUIRES_LINK} on {listed(sorted(silent))}, {needs}"
+        text = f"no carrier is reported for {REQUIRES_LINK} on {listed(sorted(silent))}, which needs a cluster node"
         yield not_checked("carrier-unknown", (), text, among=silent)
 
 
@@ -64,11 +64,12 @@ def remedy_for_link(resource: Resource | None, nodes: Collection[Node]) -> str:
 
 def _correction(part: Resource) -> str:
     """Return the advice to correct nic or ip if no node has the link that requires-link=auto takes from it, or ""."""
-    if part.meta.get(REQUIRES_LINK, "").lower() != AUTO:
+    if link_value(part).lower() != AUTO:
         return ""
     names = set()
     for node in filter(is_there, part.cluster.nodes):
-        target, link = link_on(part, node)
+        target = target_on(part, node)
+        link = links_of(node).get(target)
         if link is None:
             continue
         # The name of another interface shows that the node has been in the address's network.
@@ -85,9 +86,10 @@ def _correction(part: Resource) -> str:
 def _doubts(cluster: Cluster) -> Iterator[tuple[Resource, Node, str, Link | None]]:
     """Yield each enabled primitive with each node on which its link is down or unknown."""
     for part in primitives(cluster.resources):
-        for node in filter(is_there, cluster.nodes) if REQUIRES_LINK in part.meta and not disabled(part) else ():
+        for node in filter(is_there, cluster.nodes) if link_value(part) and not disabled(part) else ():
             target, link = link_on(part, node)
-            if target and (link is None or link.state.is_down):
+            is_unreported = bool(target) and target not in links_of(node)
+            if is_unreported or (link is not None and link.state.is_down):
                 yield part, node, target, link
 
 

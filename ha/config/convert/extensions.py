@@ -15,6 +15,7 @@ from ha.cib.language.meta_attributes import (
 )
 from ha.cib.language.option import Option
 from ha.cib.language.options import BY_NAME, ClusterOptions
+from ha.cib.language.required_links import REQUIRES_LINK
 from ha.cib.language.values import boolean, integer
 from ha.config.alert_parameters import FORMAT, FORMATS
 from ha.config.convert.model import Remarks
@@ -111,7 +112,7 @@ def _turns_on(row: MetaAttribute, pair: etree._Element) -> bool:
         return boolean(value) not in (None, boolean(row.default))
     if row.type.name == "integer" and row.type.valid is not None:
         return row.type.valid.accepts(value) and integer(value) != integer(row.default)
-    return bool(value)
+    return bool(value) and not (row.name == REQUIRES_LINK and boolean(value) is False)
 
 
 def remark_on_later_settings(root: etree._Element, remarks: Remarks) -> None:

@@ -10,6 +10,7 @@ import ipaddress
 import re
 from collections.abc import Iterator
 
+from ha.cib.language.required_links import ADDRESS_PARAMETERS
 from ha.cib.language.value_types import NUMBER
 from ha.cib.language.values import boolean
 from ha.config.agents import Agent, Catalog, Parameter
@@ -21,8 +22,6 @@ from ha.config.validation.tree import Pair, Tree, label
 from ha.lib.masking import is_secret_name
 from ha.runner.secrets import MAGIC
 
-ADDRESS_PARAMETERS = {"Address": "ip", "IPaddr": "ip", "IPaddr2": "ip", "IPv6addr": "ipv6addr"}
-"""The OCF agents that put an address on an interface, and the parameter that has it."""
 Address = ipaddress.IPv4Address | ipaddress.IPv6Address
 
 

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 from ha.cib.language.element import Element
 from ha.cib.language.required_links import AUTO, REQUIRES_LINK, target_of
+from ha.cib.language.values import boolean
 from ha.config.validation.attributes import META, place_of
 from ha.config.validation.finding import Finding
 from ha.config.validation.parameters import PARAMETERS
@@ -16,7 +17,7 @@ from ha.config.validation.tree import Pair, Tree, label
 def link_findings(tree: Tree) -> Iterator[Finding]:
     for resource in (each for each in tree.resources if each.tag != "template"):
         for pair in tree.inherited_pairs(resource, META):
-            if pair.name != REQUIRES_LINK or not pair.value:
+            if pair.name != REQUIRES_LINK or not pair.value or boolean(pair.value) is False:
                 continue
             if resource.tag == "bundle" or next(resource.iterancestors("bundle"), None) is not None:
                 yield _without_effect(resource, pair, "it is not supported in a bundle", "remove it")

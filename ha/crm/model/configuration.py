@@ -18,12 +18,11 @@ from ha.cib.language.option_sets import cluster_options, possible_values
 from ha.cib.language.option_types import AUTO
 from ha.cib.language.options import DEFAULTS, ClusterOptions
 from ha.cib.language.parse import parse_own
-from ha.cib.language.required_links import REQUIRES_LINK
 from ha.cib.language.values import boolean
 from ha.cib.model.resource_tree import inline_references, meta_values, outermost, templates
 from ha.cib.model.stop_chain import largest_minority, longest_probe_ms, longest_stop_chain_ms
 from ha.crm.model.first_starts import varying_definitions
-from ha.crm.model.links import Links, read_required_links
+from ha.crm.model.links import Links, may_require_links, read_required_links
 from ha.crm.model.priorities import priorities
 from ha.crm.model.ties import ties
 from ha.pe.model.blocking import Blocking, read_blocking
@@ -236,7 +235,7 @@ def _structure(sections: bytes, cut_off: int) -> _Structure:
         _requires(configuration) if b"requires" in text else frozenset(),
         _notified(configuration) if b"notify" in text else frozenset(),
         _trials(configuration) if TRIAL.encode() in text else {},
-        read_required_links(configuration) if REQUIRES_LINK.encode() in text else Links(),
+        read_required_links(configuration) if may_require_links(text) else Links(),
         varying_definitions(configuration),
     )
 

@@ -9,11 +9,18 @@ from lxml import etree
 from msgspec import Struct
 
 from ha.attrd.msg import RequiredLink
-from ha.cib.language.required_links import MAX_TARGETS, REQUIRES_LINK, address_of, target_of
+from ha.cib.language.required_links import (
+    ADDRESS_PARAMETERS,
+    MAX_TARGETS,
+    REQUIRES_LINK,
+    address_of,
+    default_value,
+    target_of,
+)
 from ha.cib.model.resource_tree import CONTAINERS, meta_values, templates
 from ha.lrm.msg import OperationResult
 
-ADDRESS_AGENTS = ("Address", "IPaddr", "IPaddr2")
+_MARKS = (REQUIRES_LINK.encode(), *(f'type="{agent}"'.encode() for agent in ADDRESS_PARAMETERS))
 
 
 class Links(Struct, frozen=True):
@@ -23,6 +30,11 @@ class Links(Struct, frozen=True):
     """The value of requires-link by primitive, unless rules choose among several."""
     floating: tuple[str, ...] = ()
     """The addresses that resources put on interfaces."""
+
+
+def may_require_links(configuration: bytes) -> bool:
+    """Return False if the text of a configuration shows that `read_required_links` would find nothing."""
+    return any(mark in configuration for mark in _MARKS)
 
 
 def read_required_links(configuration: etree._Element) -> Links:
@@ -36,11 +48,13 @@ def read_required_links(configuration: etree._Element) -> Links:
         holders = (primitive, template, *primitive.iterancestors(*CONTAINERS))
         pairs = [pair for each in holders for pair in each.iterfind("instance_attributes/nvpair")]
         choices = [{}, *({pair.get("name", ""): pair.get("value", "")} for pair in pairs)]
-        levels = list(meta_values(primitive, REQUIRES_LINK, known, defaults))
+        default = default_value(template.get("type"))
+        given = list(meta_values(primitive, REQUIRES_LINK, known, defaults))
+        levels = [[value or default for value in values] for values in given or [[""]]]
         targets.update(target_of(value, parameters) for values in levels for value in values for parameters in choices)
-        if levels and len(set(levels[0])) == 1:
+        if len(set(levels[0])) == 1 and levels[0][0]:
             by_primitive[primitive.get("id", "")] = levels[0][0]
-        if template.get("type") in ADDRESS_AGENTS:
+        if template.get("type") in ADDRESS_PARAMETERS:
             floating.update(map(address_of, choices))
     return Links(_limited(targets), by_primitive, _limited(floating))
 

@@ -17,10 +17,14 @@ from collections.abc import Iterable, Mapping
 from ha.lib.network_interfaces import IFF_UP, InterfaceEntry
 from ha.lrm.msg import Resource
 
+_NAMES_OF_IPADDR2 = ("IPaddr", "IPaddr2")
+"""Some distributions install IPaddr as a link to IPaddr2. The original IPaddr needs no routes, and accepts the values.
+"""
+
 
 def depends_on_routes(resource: Resource, operation: str, interval_ms: int, parameters: Mapping[str, str]) -> bool:
     """Return True for a stop or a probe for which IPaddr2 needs a route to find its address."""
-    if resource.agent_type != "IPaddr2" or operation not in ("stop", "monitor") or interval_ms:
+    if resource.agent_type not in _NAMES_OF_IPADDR2 or operation not in ("stop", "monitor") or interval_ms:
         return False
     return not (parameters.get("nic") and parameters.get("cidr_netmask"))
 

@@ -9,6 +9,7 @@ from ha.cib.language.element import Element
 from ha.cib.language.required_links import (
     CARRIERS,
     LINK_FAILURE,
+    REQUIRES_LINK,
     Link,
     LinkFailure,
     State,
@@ -16,6 +17,7 @@ from ha.cib.language.required_links import (
     read_links,
 )
 from ha.pe.model.cluster import Cluster, Node
+from ha.pe.model.parts import primitives
 
 _read_links = lru_cache(maxsize=64)(read_links)
 
@@ -32,5 +34,11 @@ def link_failure(node: Node, history_id: str, entry: Element) -> LinkFailure | N
 
 
 def has_unsteady_link(cluster: Cluster) -> bool:
-    """Return True if any node reports a link that is not UP. Otherwise requires-link changes no placement."""
-    return any(link.state is not State.UP for node in cluster.nodes for link in links_of(node).values())
+    """Return False if the links that the nodes report cannot change a placement.
+
+    That is so if all are UP, or if the others are MISSING, which does not count for the default of an address.
+    """
+    states = {link.state for node in cluster.nodes for link in links_of(node).values()} - {State.UP}
+    if states == {State.MISSING}:
+        return any(REQUIRES_LINK in part.meta for part in primitives(cluster.resources))
+    return bool(states)

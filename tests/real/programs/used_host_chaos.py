@@ -47,7 +47,7 @@ CONFIGURATION = f"""
 resources:
   share:
     group:
-      - address: {{agent: IPaddr2, params: {{ip: {ADDRESS}, cidr_netmask: 24}}, monitor: 2s, requires-link: auto}}
+      - address: {{agent: IPaddr2, params: {{ip: {ADDRESS}, cidr_netmask: 24}}, monitor: 2s}}
       - names: {{agent: "systemd:names", monitor: 2s}}
       - files: {{agent: "systemd:files", monitor: 2s}}
     meta: {{migration-threshold: 1}}

@@ -49,11 +49,11 @@ def test_a_mistake_in_the_form_is_refused(settings, text):
     assert text in refusal(vip(f"{VIP}, {settings}"))
 
 
-@pytest.mark.parametrize("value", ["true", "no", "eth0 eth1", "eth0,eth1", "eth0:1", "../lo", "a" * 16])
+@pytest.mark.parametrize("value", ["true", "eth0 eth1", "eth0,eth1", "eth0:1", "../lo", "a" * 16])
 def test_an_invalid_value_is_an_error(value):
     (finding,) = value_findings(Tree(applied(vip(f"{VIP}, requires-link: '{value}'"))[0]))
     assert finding.severity == "error"
-    assert "expected auto, or the name of a network interface" in finding.text
+    assert "expected auto, false, or the name of a network interface" in finding.text
 
 
 @pytest.mark.parametrize(("settings", "count"), [
@@ -65,6 +65,13 @@ def test_an_invalid_value_is_an_error(value):
 ])  # fmt: skip
 def test_a_key_without_effect_is_reported(settings, count):
     assert [each.kind for each in link_findings(Tree(applied(vip(settings))[0]))] == ["no-effect"] * count
+
+
+def test_an_address_opts_out_with_false(short_path):
+    cib = applied(vip(f"{VIP}, requires-link: false"))
+    assert cib.find(".//nvpair[@name='requires-link']").get("value") == "false"
+    assert list(value_findings(Tree(cib[0]))) == []
+    assert "requires-link" not in str(way_back.examine(Root(str(short_path)), xml(cib).encode()).remarks)
 
 
 def test_the_way_back_to_pacemaker_names_the_key(short_path):

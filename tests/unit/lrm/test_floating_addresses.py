@@ -24,6 +24,7 @@ ON = OFF._replace(name="eth2", flags=IFF_UP)
         ("IPaddr2", "stop", 0, {"nic": "eth1", "cidr_netmask": "24"}, False),
         ("IPaddr2", "monitor", 10_000, {}, False),
         ("IPaddr2", "start", 0, {}, False),
+        ("IPaddr", "stop", 0, {}, True),
         ("Address", "stop", 0, {}, False),
     ],
 )

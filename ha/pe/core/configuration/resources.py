@@ -162,8 +162,10 @@ def _read_numbers(resource: Resource) -> None:
     stickiness = meta.get("resource-stickiness")
     if stickiness is not None and stickiness.lower() != "default":
         resource.stickiness = scores.parse_or(stickiness)
-    elif meta.get(REQUIRES_LINK):
-        resource.stickiness = 1  # an extension: the return of a carrier must not move the resource back
+    elif meta.get(REQUIRES_LINK) and boolean(meta[REQUIRES_LINK]) is not False:
+        # An extension: the return of a carrier must not move the resource back. The default of an address adds no
+        # stickiness, because that would change the order of assignment, and so move other resources.
+        resource.stickiness = 1
     threshold = scores.parse(meta.get("migration-threshold"), INFINITY)
     resource.ban_after_failures = INFINITY if threshold is None or threshold < 0 else threshold
     resource.failure_expiration_ms = interval_ms(meta.get("failure-timeout"))

@@ -6,6 +6,10 @@ stops the resource if it has nowhere else to go, and whether it has depends on a
 
 Rule. The bans are tried on copies of the cluster, and compared with a run without them. They apply only if no
 resource loses an instance, a promoted role or a carrier by them.
+
+An address requires its link by default. Nobody has then said that each node has that link, so the default differs from
+a value that is set. It applies only once a node reports the link, and it does not count a missing interface: the
+address may be routed, or another resource may create the interface.
 """
 
 from __future__ import annotations
@@ -14,7 +18,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
 
-from ha.cib.language.required_links import REQUIRES_LINK, Link, State, link_in_words, target_of
+from ha.cib.language.required_links import REQUIRES_LINK, Link, State, default_value, link_in_words, target_of
 from ha.cib.language.scores import INFINITY, MINUS_INFINITY
 from ha.pe.core.configuration.operations import parameters
 from ha.pe.core.constraints.colocation import has_influence, this_with_colocations
@@ -46,11 +50,32 @@ class _Attempt(NamedTuple):
     """The bans are of no use unless they bring an instance to a carrier."""
 
 
+def link_value(resource: Resource) -> str:
+    """Return the primitive's value of requires-link, which may be the default, or "" if it has none."""
+    if resource.outermost.is_bundle:
+        return ""
+    return resource.meta.get(REQUIRES_LINK) or default_value(resource.agent[0])
+
+
+def target_on(resource: Resource, node: Node) -> str:
+    """Return the primitive's target on the node, or "" if it requires no link."""
+    value = link_value(resource)
+    if not value:
+        return ""
+    if resource.meta.get(REQUIRES_LINK):
+        return target_of(value, parameters(resource, node))
+    reports = [links for each in resource.cluster.nodes if (links := links_of(each))]
+    target = target_of(value, parameters(resource, node)) if reports else ""
+    return target if any(target in links for links in reports) else ""
+
+
 def link_on(resource: Resource, node: Node) -> tuple[str, Link | None]:
-    """Return the primitive's target on the node, or "" if it requires no link, and what the node reports about it."""
-    value = resource.meta.get(REQUIRES_LINK)
-    target = target_of(value, parameters(resource, node)) if value and not resource.outermost.is_bundle else ""
-    return target, links_of(node).get(target)
+    """Return the primitive's target on the node, and the node's report about it, if there is one that counts."""
+    target = target_on(resource, node)
+    link = links_of(node).get(target)
+    if link is not None and link.state is State.MISSING and not resource.meta.get(REQUIRES_LINK):
+        return target, None
+    return target, link
 
 
 def has_steady_link(part: Resource, node: Node) -> bool:
