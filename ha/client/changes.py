@@ -191,7 +191,7 @@ def write(root: Root, plan: Plan, *, timeout_s: float = DEFAULT_TIMEOUT_S, force
     if plan.forecast is None and plan.rests and is_live():
         plan = refresh(root, plan)  # an earlier release has saved it, without a preparation
     if not force:
-        assess(root, plan).enforce()
+        assess(root, plan, will_write=True).enforce()
     deadline = time.monotonic() + timeout_s
     file = chosen_file()
     earlier = None if file is None else current_cib(root)

@@ -251,7 +251,7 @@ def apply(root: Root, plan: Plan, *, timeout_s: float = changes.DEFAULT_TIMEOUT_
     cib = changes.current_cib(root)
     changes.check_current(plan, cib)
     if not force:
-        assess(root, plan).enforce()  # before a secret is stored
+        assess(root, plan, will_write=True).enforce()  # before a secret is stored
     old = [(each.resource, each.parameter, _stored(root, each)) for each in plan.secrets]
     try:
         warnings = store_secrets(root, plan.secrets, cib if changes.is_live() else None)

@@ -201,7 +201,7 @@ def commit(
     `before` and `action` run before and after the write, for requests that belong to the change, such as a cleanup.
     """
     if not force:
-        (assessed or assess(root, proposal.plan, transient=proposal.transient)).enforce()
+        (assessed or assess(root, proposal.plan, transient=proposal.transient, will_write=True)).enforce()
     wait = wait and changes.is_live()
     former = placements_of(read_cluster(root)) if wait else {}
     if before is not None:
@@ -213,7 +213,7 @@ def commit(
         verb = vars(first).get("again")
         proposal = verb() if verb else replace(first, plan=changes.carried_over(root, first.plan))
         if not force:
-            assess(root, proposal.plan, transient=proposal.transient).enforce()
+            assess(root, proposal.plan, transient=proposal.transient, will_write=True).enforce()
         return proposal.plan
 
     write = functools.partial(changes.write, root, timeout_s=timeout_s, force=True)  # each plan is assessed above

@@ -18,7 +18,6 @@ from ha.cli.render.change_fields import record_plan, record_result, record_writt
 from ha.cli.render.plan import MAX_LISTED
 from ha.cli.render.terminal import Styled
 from ha.client import changes
-from ha.client.check_trial import CheckReport, try_checks
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.outages.assessing import assess
@@ -71,11 +70,12 @@ def carry_out(
 
 
 def assessed(
-    root: Root, plan: Plan | None, *, transient: Sequence[TransientValue] = (), absent: Collection[str] = ()
-) -> Assessment:
+    root: Root, plan: Plan | None, *, transient: Sequence[TransientValue] = (), absent: Collection[str] = (),
+    will_write: bool = False,
+) -> Assessment:  # fmt: skip
     """Assess a change, and show on a terminal that this is under way."""
     with terminal.progress("trying checks" if plan is not None and plan.checks else "checking the change"):
-        return assess(root, plan, transient=transient, absent=absent)
+        return assess(root, plan, transient=transient, absent=absent, will_write=will_write)
 
 
 def check_outage(
@@ -83,7 +83,7 @@ def check_outage(
     absent: Collection[str] = (),
 ) -> Assessment:  # fmt: skip
     """Assess a change and print the warnings. Raises OutageRefused, unless it is forced or this is a dry run."""
-    assessment = assessed(root, plan, transient=transient, absent=absent)
+    assessment = assessed(root, plan, transient=transient, absent=absent, will_write=not mode.dry_run)
     terminal.warn(*assessment.warnings)
     if assessment.failed_checks:
         json_answer.add_fields(failed_checks=assessment.failed_checks)
@@ -96,16 +96,6 @@ def check_outage(
     else:
         assessment.enforce()
     return assessment
-
-
-def tried_checks(root: Root, plan: Plan) -> CheckReport:
-    """Try the checks and parameters that the plan adds or changes."""
-    return try_checks(root, plan)
-
-
-def warn_of_checks(root: Root, plan: Plan) -> None:
-    """Try the plan's checks and parameters, and warn of those that did not pass."""
-    terminal.warn(*tried_checks(root, plan).warnings)
 
 
 def refusal_notices(assessment: Assessment) -> list[str]:

@@ -8,9 +8,9 @@ import click
 from ha.cli.ha.conventions import DEFAULT_TIMEOUT, Duration, examples, root_option
 from ha.cli.render import json_answer, terminal
 from ha.cli.render.terminal import Style, Styled
+from ha.client.drill.trial_actions import Action
 from ha.client.process.signals import unwound_by_signals
 from ha.client.proposals import enumerate_names
-from ha.client.trial.actions import Action
 from ha.client.trial.run import Trial
 from ha.root import Root
 

@@ -25,5 +25,6 @@ standby is compared with the reference in those things alone.
     running     one drill
     background  repeats the drill when it is due
 
-`changed_parameters` uses the same jobs to validate a change before it is written.
+`changed_parameters` uses the same jobs to validate a change before it is written. `trial_actions` has lrmd call
+validate-all outside the sandbox, for a trial or a new resource.
 """

@@ -89,7 +89,7 @@ def parameter_changes(
         obstacle = "its new secret is not stored yet" if name in with_new_secrets else ""
         if any(MASK in value for value in values):
             obstacle = "the plan has only a mask for a new secret"
-        changes.append(Change(name, node_name, _subject(old, old_node), _subject(new, node), obstacle, excuse))
+        changes.append(Change(name, node_name, subject_of(old, old_node), subject_of(new, node), obstacle, excuse))
     return changes
 
 
@@ -106,7 +106,7 @@ def _excuse(values: Sequence[str], of_predecessors: Mapping[str, Sequence[str]])
     return "it does not see /run" if any(is_below(value, ("/run", "/var/run")) for value in values) else ""
 
 
-def _subject(part: Resource, node: Node) -> Subject:
+def subject_of(part: Resource, node: Node) -> Subject:
     meta = validation_meta(part, node)
     timeout_ms = min(int(meta["timeout"]), MAX_VALIDATION_MS)
     return Subject(agent_of(part), parameters(part, node), meta, timeout_ms, may_run_unsealed=True)
@@ -116,14 +116,14 @@ def validate(root: Root, changes: Sequence[Change]) -> list[Verdict]:
     """Return a verdict for each change that is rejected or could not be validated."""
     verdicts = [Verdict(each, False, each.obstacle) for each in changes if each.obstacle]
     asked = [each for each in changes if not each.obstacle]
-    outcomes = _outcomes(root, [(each.node, each.new) for each in asked])
+    outcomes = sealed_outcomes(root, [(each.node, each.new) for each in asked])
     failed = []
     for change, outcome in zip(asked, outcomes, strict=True):
         if not _has_run(outcome):
             verdicts.append(Verdict(change, False, outcome.reason))
         elif outcome.fate != "passed":
             failed.append((change, outcome))
-    controls = _outcomes(root, [(change.node, change.old) for change, _ in failed])
+    controls = sealed_outcomes(root, [(change.node, change.old) for change, _ in failed])
     verdicts += filter(None, (judge(change, new, old) for (change, new), old in zip(failed, controls, strict=True)))
     return verdicts
 
@@ -146,7 +146,7 @@ def _has_run(outcome: Outcome) -> bool:
     return outcome.fate not in ("skipped", "postponed")
 
 
-def _outcomes(root: Root, calls: Sequence[tuple[str, Subject]]) -> list[Outcome]:
+def sealed_outcomes(root: Root, calls: Sequence[tuple[str, Subject]]) -> list[Outcome]:
     """Call validate-all for each node and subject. All nodes work at the same time."""
     controls: dict[str, list[Control]] = defaultdict(list)
     for node, subject in calls:

@@ -40,29 +40,46 @@ MAX_FAILING_STARTS = 10
 
 
 def assess(
-    root: Root, plan: Plan | None = None, *, transient: Sequence[TransientValue] = (), absent: Collection[str] = ()
-) -> Assessment:
+    root: Root, plan: Plan | None = None, *, transient: Sequence[TransientValue] = (), absent: Collection[str] = (),
+    will_write: bool = False,
+) -> Assessment:  # fmt: skip
     """Return the harm that a plan and its `transient` values would do to the cluster as it is now.
 
-    `absent` names members that stop cleanly, and take their votes with them. The plan's checks and parameters are
-    tried, which may take a minute and a half. Nothing is changed. A change of a CIB file does no harm.
+    `absent` names members that stop cleanly, and take their votes with them. The plan's checks, parameters and new
+    resources are tried, which can take a minute or two. That is faster if the caller `will_write` a harmless change;
+    see `new_resources`. Nothing is changed. A change of a CIB file does no harm.
     """
     if not is_live() or not (absent or transient or (plan is not None and plan.patch)):
         return Assessment()
-    tried = CheckReport() if plan is None else try_checks(root, plan)
+    parts = [] if plan is None else [_of_trial(try_checks(root, plan))]
     try:
-        with paused_collector():
-            played = _play(root, plan, transient, absent)
+        before, now_s = current_cib(root), int(time.time())
+        if sees_whole_cib(root, before):  # what ACLs hide may be what keeps a service running
+            after = _changed(before, plan, transient)
+            with paused_collector():
+                parts.append(_play(root, plan, before, after, absent, now_s))
+            if plan is not None and (added := screening.new_primitives(before, after)):
+                from ha.client.outages.new_resources import validate_new  # most changes add nothing
+
+                wanted = view_of(etree.tostring(after), now_s)
+                parts.append(_of_trial(validate_new(root, plan, wanted, added, will_write=will_write)))
     except (ClientError, CibError, ConfigurationError) as error:
-        played = Assessment(warnings=(f"could not find out whether this causes an outage: {error}",))
-    return Assessment((*tried.harms, *played.harms), (*tried.warnings, *played.warnings), tried.failures)
+        parts.append(Assessment(warnings=(f"could not find out whether this causes an outage: {error}",)))
+    return Assessment(
+        tuple(each for part in parts for each in part.harms),
+        tuple(each for part in parts for each in part.warnings),
+        tuple(each for part in parts for each in part.failed_checks),
+    )
 
 
-def _play(root: Root, plan: Plan | None, transient: Sequence[TransientValue], absent: Collection[str]) -> Assessment:
-    before, now_s = current_cib(root), int(time.time())
-    if not sees_whole_cib(root, before):
-        return Assessment()  # what ACLs hide may be what keeps a service running
-    after = _changed(before, plan, transient)
+def _of_trial(report: CheckReport) -> Assessment:
+    return Assessment(report.harms, report.warnings, report.failures)
+
+
+def _play(
+    root: Root, plan: Plan | None, before: Element, after: Element, absent: Collection[str], now_s: int
+) -> Assessment:
+    """Return what the scheduler, the quorum rules and stonithd make of the change."""
     is_predicted = plan is not None and not absent and screening.is_prediction_current(plan, before, after)
     starts = _starts(plan) if plan is not None and is_predicted else None
     failing, gaps = _failing_starts(root, before, after, now_s) if starts is None or starts else ([], [])

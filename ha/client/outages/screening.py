@@ -12,6 +12,8 @@ from ha.client.plan.model import Plan, configured_name
 from ha.client.plan.planning import configuration_digest, status_digest
 from ha.stonith.model.configuration import Configuration, parse_configuration
 
+_PRIMITIVES = "configuration/resources//primitive"
+
 
 def is_prediction_current(plan: Plan, before: Element, after: Element) -> bool:
     """Return True if nothing that the plan's actions depend on has changed since it was made."""
@@ -45,6 +47,18 @@ def _is_disabling(element: Element) -> bool:
     if element.tag == "meta_attributes":
         return len(element) > 0 and all(map(_is_disabling, element))
     return element.tag == "nvpair" and (element.get("name"), element.get("value")) == ("target-role", "Stopped")
+
+
+def new_primitives(before: Element, after: Element) -> list[str]:
+    """Return the primitives that only `after` has, except those that take over a definition under another name."""
+    old, new = ({each.get("id", ""): each for each in cib.iterfind(_PRIMITIVES)} for cib in (before, after))
+    deleted = {_definition(each) for name, each in old.items() if name not in new}
+    return [name for name, each in new.items() if name not in old and _definition(each) not in deleted]
+
+
+def _definition(primitive: Element) -> tuple[object, ...]:
+    values = frozenset((each.get("name"), each.get("value")) for each in primitive.iterfind("instance_attributes/*"))
+    return (*map(primitive.get, ("class", "provider", "type", "template")), values)
 
 
 def changes_fencing(before: Element, after: Element, now_s: int) -> bool:

@@ -3,7 +3,6 @@
 
 settings   what a trial adds to the configuration, and how that expires or is removed
 planning   whether a trial can run, on which node, and which resources it must keep stopped
-actions    the validations, and the results with the agents' output
 run        the trial's phases
 abandoning the way out for a blocked resource whose agent cannot be repaired
 """

@@ -13,6 +13,7 @@ from lxml.etree import _Element as Element
 
 from ha.cib.model.sections import configuration_of
 from ha.client import changes
+from ha.client.drill.trial_actions import VALIDATE, Action, Members
 from ha.client.editing import failures
 from ha.client.editing.draft import Draft
 from ha.client.editing.editor import Editor
@@ -25,7 +26,6 @@ from ha.client.proposals import enumerate_names
 from ha.client.source.idle import await_idle
 from ha.client.source.workers import require_running_cluster
 from ha.client.trial import planning, settings
-from ha.client.trial.actions import VALIDATE, Action, Members
 from ha.client.trial.settings import LEASE_S, Lock, Phase, Setup
 from ha.ipc.client import NotConnected
 from ha.pe.model.cluster import Resource

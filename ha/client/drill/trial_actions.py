@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Has the members validate the resources on trial, and fetches the results of all their actions."""
+"""Has the members validate resources that are new or on trial, and fetches the results of all their actions."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ class Members:
     def validate(self, part: Resource, node: Node) -> float:
         """Begin a validation, and return its timeout in seconds. `fetch` yields it, also if it had to be skipped."""
         validation = _validation(part, node)
-        if not (obstacle := _obstacle(part, node)):
+        if not (obstacle := obstacle_to_validation(part, node)):
             self._ask(node.name, validation)
         if reason := obstacle or self.gaps.get(node.name):
             self._fetched.append(Action(VALIDATE, part.xml_id, node.name, "skipped", reason))
@@ -92,7 +92,8 @@ class Members:
             raise ClientError(Exit.UNAVAILABLE, text, "choose another node with --node")
 
 
-def _obstacle(part: Resource, node: Node) -> str:
+def obstacle_to_validation(part: Resource, node: Node) -> str:
+    """Return why a node cannot validate a primitive, or ""."""
     if part.xml.get("class") != "ocf":
         return "only OCF agents can validate"
     if view.agent_name(part) in _NEVER_VALID:
