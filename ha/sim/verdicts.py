@@ -16,6 +16,8 @@ from collections.abc import Callable, Sequence
 from lxml import etree
 from msgspec.structs import replace
 
+from ha.cib.language import stop_bans
+from ha.cib.language.history import FIRST_STARTS
 from ha.client.status.members import online_members
 from ha.client.status.model import Status
 from ha.client.status.observations import Observations
@@ -33,7 +35,10 @@ from ha.sim.world import Violation, World
 REPEAT_MS = 10_000
 """The interval of further comparisons while the quiet lasts."""
 
-FAILURES = "//nvpair[starts-with(@name, 'fail-count-')]|//lrm_rsc_op[contains(@id, '_last_failure_')]"
+FAILURES = (
+    "//nvpair[starts-with(@name, 'fail-count-')]|//lrm_rsc_op[contains(@id, '_last_failure_')]"
+    f"|//node_state[contains(concat(' ', @{FIRST_STARTS}), ' {stop_bans.PREFIX}')]"
+)
 DEVICE_FAILURES = "//lrm_resource[@class='stonith']/lrm_rsc_op[contains(@id, '_last_failure_')]"
 
 

@@ -27,9 +27,9 @@ ON_NODE = """<instance_attributes id="on-{0}"><rule id="if-{0}" score="1">
 
 
 class Site(Cluster):
-    def __init__(self, count):
+    def __init__(self, count, options=None):
         self.names = [f"n{number}" for number in range(1, count + 1)]
-        super().__init__(stack.make_world(self.names, {}, seed=1))
+        super().__init__(stack.make_world(self.names, options or {}, seed=1))
         self.start(self.names)
         self.run_until_idle()
         self.apply("primitive switch stonith:fence_switch", "primitive web ocf:heartbeat:Dummy")
@@ -58,10 +58,12 @@ class Site(Cluster):
         return sum("off (fenced)" in str(line) for line in self.world.lines())
 
     def blocks(self):
-        """Return the errors about blocked resources."""
+        return self.problems("resource-blocked")
+
+    def problems(self, code):
         cluster = view_of(self.query(self.entry).xml.encode(), NOW_S)
         problems = resource_problems(cluster, resource_statuses(cluster))
-        return list({each.id: each for each in problems if each.code == "resource-blocked"}.values())
+        return list({each.id: each for each in problems if each.code == code}.values())
 
     def marks(self):
         return " ".join(etree.fromstring(self.query(self.entry).xml).xpath(f"//node_state/@{FIRST_STARTS}"))
@@ -134,7 +136,7 @@ def test_a_correction_during_the_second_start_fences_no_second_node(is_by_node):
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("has_started", [True, False], ids=["started before a power cut", "on-fail=fence"])
-def test_there_is_no_limit(has_started):
+def test_each_node_is_fenced(has_started):
     site = Site(3)
     if has_started:
         site.apply(TARGET)
@@ -144,8 +146,8 @@ def test_there_is_no_limit(has_started):
         site.settle()
     site.break_target("start", "stop")
     site.apply(f"{TARGET} meta target-role=Started" if has_started else f"{TARGET} op stop interval=0 on-fail=fence")
-    assert site.fencings > 1
-    assert not site.blocks()
+    site.settle()
+    assert (site.fencings, len(site.blocks())) == ((3, 1) if has_started else (6, 0)), "a last try blocks by default"
 
 
 @pytest.mark.heavy

@@ -82,10 +82,10 @@ DIGESTS_OF = "digests-of"
 """The attribute of a demotion that names the earlier operation whose digests it has kept."""
 FAILED_CHECKS = "failed-checks"
 """The attribute of a failure in which only the resource's check has failed. Its value is `COUNT;TRANSITION_MAGIC`."""
-NEVER_STARTED = "never-started"
+SPARES_NODE = "never-started"
 """The attribute of a failed stop that must not get its node fenced by default. Its value is the transition magic."""
 FIRST_STARTS = "clear_shutdown"
-"""The attribute of a node_state from which the DC decides that; see `ha.crm.model.first_starts`."""
+"""The attribute of a node_state from which the DC decides that; see `ha.crm.model.first_starts` and `stop_bans`."""
 OF_OPERATION, OF_INTERVAL, LOWERS_TO = "ha_operation", "ha_interval", "ha_lowers_to"
 """The meta-attributes of a clear_failcount that only lowers one operation's fail count, and keeps the history."""
 
@@ -125,12 +125,12 @@ def failed_checks(entry: Element) -> int:
     return max(0, integer(count) or 0) if magic == entry.get("transition-magic") else 0
 
 
-def has_never_started(entry: Element) -> bool:
-    """Return True for a repeated failed stop of a resource that has never started with its parameters.
+def spares_node(entry: Element | Mapping[str, str]) -> bool:
+    """Return True for a failed stop whose cause the DC does not expect a fencing to cure.
 
     As in `is_cancelled`, the mark counts only for its own result.
     """
-    mark = entry.get(NEVER_STARTED)
+    mark = entry.get(SPARES_NODE)
     return mark is not None and mark == entry.get("transition-magic")
 
 

@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 
 from ha.cib.language import notifications
-from ha.cib.language.history import has_never_started
+from ha.cib.language.history import spares_node
 from ha.cib.language.rules import evaluate
 from ha.cib.language.values import is_true
 from ha.client.problems import Problem, error, warning
@@ -17,6 +17,7 @@ from ha.client.status.remote_nodes import explained_connections, is_implicit
 from ha.pe.core.check_retries import check_ban
 from ha.pe.core.configuration.resources import target_role
 from ha.pe.core.kinds.clone import Clone
+from ha.pe.core.placement.stop_bans import banned_primitives
 from ha.pe.core.status.failcounts import fail_count, failed_tasks, has_fail_counts, history_name
 from ha.pe.degradations import degradations, why_not_promoted
 from ha.pe.model.cluster import Cluster, Node, Resource
@@ -132,6 +133,7 @@ def resource_problems(cluster: Cluster, statuses: Sequence[ResourceStatus]) -> I
     """Yield the problems of all resources. The instances of a clone may yield the same one."""
     explained = explained_connections(cluster)
     yield from _failures(cluster, explained)
+    yield from _stop_bans(cluster)
     yield from _degradations(cluster, explained)
     yield from _missing([each for each in statuses if each.id not in explained], has_quorum=cluster.quorate)
     failing_nodes = [node for node in cluster.nodes if has_fail_counts(node)]
@@ -187,6 +189,16 @@ def _failures(cluster: Cluster, skipped: Collection[str]) -> Iterator[Problem]:
         yield warning("operation-failed", [name, task], f"{task} of {name} failed {places}", remedy, among=names)
 
 
+def _stop_bans(cluster: Cluster) -> Iterator[Problem]:
+    for name in banned_primitives(cluster):
+        nodes = [node for node in cluster.nodes if name in node.stop_bans]
+        is_final = all(node.stop_bans[name].is_final for node in nodes)
+        rule = "may not run there" if is_final else "is started there only if no other node can run it"
+        text = f"{name} is banned from {_listed(cluster, nodes)}, because its stop has failed there: it {rule}"
+        remedy = f"fix the cause, then: ha resource cleanup {name}"
+        yield warning("banned-after-stop", [name], text, remedy, among=(node.name for node in nodes))
+
+
 def _degradations(cluster: Cluster, skipped: Collection[str]) -> Iterator[Problem]:
     """Yield a problem for each instance that is degraded now. The two have different ids, so that an accepted warning
     cannot cover the error.
@@ -225,14 +237,17 @@ def _instance_problems(instance: Resource, failing_nodes: Sequence[Node]) -> Ite
 def _blocked_problem(instance: Resource) -> Problem:
     name, cluster = instance.xml_id, instance.cluster
     failures = (each for each in cluster.failed if each.resource_id.partition(":")[0] == name)
-    nodes = _listed(cluster, {each.node for each in failures if has_never_started(each.element)})
+    spared = {each.node for each in failures if spares_node(each.element)}
+    nodes = _listed(cluster, spared)
     if not (nodes and cluster.fencing_enabled) or instance.removed:
         text = f"{name} is blocked: the cluster may not recover it automatically"
         remedy = f"find out where it runs and fix the cause, then: ha resource cleanup {name}"
     else:
+        was_fenced = any(name in node.stop_bans for node in spared)
+        history = "as it did before the last fencing" if was_fenced else "where it has never started"
         text = (
-            f"{name} is blocked: its stop has failed again, on {nodes}, with parameters with which it has never "
-            f"started. No further node is fenced for it, unless you stop the cluster on {nodes}"
+            f"{name} is blocked: its stop has failed on {nodes}, {history}. Fencing would not cure that, so no node "
+            f"is fenced unless you stop the cluster on {nodes}"
         )
         remedy = (
             f"make sure that its parameters are right and that it does not run on {nodes}, "

@@ -6,9 +6,10 @@ Each node_state has the marks for what happened on its node, in one attribute:
     clear_shutdown="vip=5d41402a target=7d793037!9e107d9d"
 
 A mark has a primitive's id and a digest of its agent and parameters. The digest after `!` identifies a failed stop.
+The attribute also has the node's stop bans (`ha.cib.language.stop_bans`).
 
 The attribute outlasts its node's history, and is on every node's disk. Nothing else uses it, and the schema of every
-release accepts it, so a node of an earlier release keeps it. `ha.crm.core.dc.first_starts` has the rule.
+release accepts it, so a node of an earlier release keeps it. `ha.crm.core.dc.failed_stops` has the rule.
 """
 
 from __future__ import annotations
@@ -19,7 +20,9 @@ from typing import NamedTuple
 
 from lxml import etree
 
+from ha.cib.language.stop_bans import PREFIX, read_stop_bans, with_stop_bans
 from ha.cib.model.resource_tree import CONTAINERS, templates
+from ha.lrm.msg import OperationResult
 
 
 class Mark(NamedTuple):
@@ -31,12 +34,26 @@ class Mark(NamedTuple):
 
 def read_marks(text: str) -> dict[str, Mark]:
     """Return the marks in the attribute's value, by primitive id. Other words are skipped."""
-    words = (word.partition("=") for word in text.split())
+    words = (word.partition("=") for word in text.split() if not word.startswith(PREFIX))
     return {name: Mark(*value.split("!", 1)) for name, _, value in words if value}
 
 
 def marks_text(marks: Mapping[str, Mark]) -> str:
     return " ".join(f"{name}={'!'.join(filter(None, mark))}" for name, mark in marks.items())
+
+
+def with_marks(text: str, marks: Mapping[str, Mark]) -> str:
+    """Return the attribute's value with these marks instead of those that it has."""
+    return with_stop_bans(marks_text(marks), read_stop_bans(text))
+
+
+def identity_of(node: str, result: OperationResult) -> str:
+    """Return a text by which a result is recognised if its node sends it again."""
+    return short_digest(node, result.user_data, result.last_run_s)
+
+
+def primitive_id(result: OperationResult) -> str:
+    return result.resource.id.partition(":")[0]
 
 
 def short_digest(*parts: object) -> str:

@@ -92,7 +92,7 @@ const TABLE = [
   [["placed-by-hand"], [clear]],
   [["kept-away", "not-allowed"], [constraints]],
   [["target-role"], [start]],
-  [["operation-failed", "failed-too-often", "check-retry", "resource-blocked"], [cleanUp, explain, log]],
+  [["operation-failed", "failed-too-often", "banned-after-stop", "check-retry", "resource-blocked"], [cleanUp, explain, log]],
   [["resource-not-running", "instances-missing", "not-promoted", "multiple-active", "action-blocked"], [explain]],
   [["resource-unavailable"], [explain, log]],
   [["check-failing", "monitor-slow", "monitor-timed-out"], [log, edit]],

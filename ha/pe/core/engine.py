@@ -3,10 +3,13 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 from ha.cib.language.element import Element
 from ha.pe.core.graph.text import Written, graph_text
 from ha.pe.core.graph.writer import GraphWriter, write_graph
 from ha.pe.core.placement.required_links import Ban, link_bans
+from ha.pe.core.placement.stop_bans import has_stop_bans, left_without_node
 from ha.pe.core.reading import DeepWalks, read
 from ha.pe.core.stages import decide
 from ha.pe.model.action import ADDED_TO_GRAPH
@@ -46,7 +49,7 @@ class Decision:
 def decide_on(cluster: Cluster) -> Decision:
     """Schedule a cluster that `read` has just returned. This modifies it, so it works only once. May raise CibError."""
     with DeepWalks(_TOO_DEEP):
-        decide(cluster, _link_bans(cluster))
+        _decide_after_trials(cluster)
         head, synapses = write_graph(cluster)
         return Decision(cluster, head, synapses)
 
@@ -54,18 +57,22 @@ def decide_on(cluster: Cluster) -> Decision:
 def decide_without_graph(cluster: Cluster) -> Cluster:
     """Leave the cluster as `decide_on` does, and return it. This saves writing the graph's text. May raise CibError."""
     with DeepWalks(_TOO_DEEP):
-        decide(cluster, _link_bans(cluster))
+        _decide_after_trials(cluster)
         GraphWriter(cluster, with_text=False).select()
     return cluster
 
 
-def _link_bans(cluster: Cluster) -> list[Ban]:
-    def trial(bans: list[Ban]) -> Cluster:
+def _decide_after_trials(cluster: Cluster) -> None:
+    """Find out on copies of the cluster which bans would leave a resource without a node, and then decide."""
+
+    def trial(bans: list[Ban], last_tries: frozenset[str]) -> Cluster:
         copy = read(cluster.document.root, cluster.now, sanitized=cluster.sanitized, histories=cluster.histories)
-        decide(copy, bans)
+        decide(copy, bans, last_tries)
         return copy
 
-    return link_bans(trial) if has_unsteady_link(cluster) else []
+    last_tries = left_without_node(trial([], frozenset())) if has_stop_bans(cluster) else frozenset()
+    bans = link_bans(partial(trial, last_tries=last_tries)) if has_unsteady_link(cluster) else []
+    decide(cluster, bans, last_tries)
 
 
 def schedule(cib: bytes | Element, now_s: int, reporter: Reporter | None = None) -> Decision:

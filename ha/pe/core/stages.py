@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 
 from ha.cib.language.scores import MINUS_INFINITY
 from ha.pe.core.actions.apply_orderings import apply_orderings
@@ -23,6 +23,7 @@ from ha.pe.core.link_failures import clear_ended_failures
 from ha.pe.core.placement.assignment import assign_all
 from ha.pe.core.placement.node_scores import add_node_score, ban_node
 from ha.pe.core.placement.required_links import Ban, apply_bans
+from ha.pe.core.placement.stop_bans import apply_stop_bans
 from ha.pe.core.status.failcounts import clear_fail_count, fail_count, has_fail_counts, threshold_reached
 from ha.pe.core.survivor import restrict_to_survivor
 from ha.pe.model.action import ORDERED, actions_on_node
@@ -30,13 +31,14 @@ from ha.pe.model.cluster import Action, Cluster, Node, Resource
 from ha.pe.model.enums import Discovery
 
 
-def decide(cluster: Cluster, link_bans: Iterable[Ban] = ()) -> None:
+def decide(cluster: Cluster, link_bans: Iterable[Ban] = (), last_tries: Container[str] = ()) -> None:
     """Run stages 2 to 11 on a freshly read cluster: assign resources to nodes, then create and order the actions."""
     if cluster.keeps_resources:
         restrict_to_survivor(cluster)
     apply_node_health(cluster)
     read_constraints(cluster)
     apply_bans(cluster, link_bans)
+    apply_stop_bans(cluster, last_tries)
     apply_node_criteria(cluster)
     for resource in cluster.resources:
         resource.internal_constraints()

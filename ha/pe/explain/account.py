@@ -11,6 +11,7 @@ from msgspec import Struct
 from ha.cib.language.scores import INFINITY, MINUS_INFINITY, readable
 from ha.pe.core.configuration.resources import target_role
 from ha.pe.core.graph.causes import causes_of
+from ha.pe.core.placement import stop_bans
 from ha.pe.core.placement.node_scores import NODE_STATE, SYMMETRIC_DEFAULT
 from ha.pe.core.placement.required_links import stranded
 from ha.pe.core.status.failcounts import fail_count
@@ -28,6 +29,7 @@ _RULES = {
     "masked probe failure": "the probe failed there: the agent or a program that it needs is missing",
     "fatal error": "the agent reported an invalid configuration, which bans it from every node",
     "hard error": "the agent reported that this node cannot run it",
+    stop_bans.CAUSE: "its stop failed there and got the node fenced, so it stays away while it has another node",
     "resource-stickiness": "it runs there (resource-stickiness)",
     "migration-threshold": "it failed there as often as migration-threshold allows",
     "no sbd daemon": "no sbd daemon runs there, so the node could not be fenced",

@@ -16,6 +16,7 @@ from msgspec.structs import replace
 from ha.cib.language.drbd_bans import drbd_bans_in, holders_of_current_data
 from ha.cib.language.history import NOT_INSTALLED, Execution
 from ha.cib.language.scores import INFINITY
+from ha.pe.core.placement import stop_bans
 from ha.pe.core.placement.node_scores import NODE_STATE
 from ha.pe.degradations import promotion_obstacles, replica_messages
 from ha.pe.explain.account import cause_in_words, constraint_named
@@ -31,7 +32,7 @@ MAX_NAMED_DEPENDENCIES = 5
 _BLOCKING = UNRUNNABLE_FIRST_BLOCKS | MIN_RUNNABLE | ASYMMETRIC
 _FAILURE_RULES = (
     "fatal error", "hard error", "masked probe failure", "migration-threshold", "not installed", "on-fail=migrate",
-    "stop failed",
+    "stop failed", stop_bans.CAUSE,
 )  # fmt: skip
 
 

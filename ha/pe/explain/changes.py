@@ -15,10 +15,11 @@ from lxml import etree
 from lxml.etree import _Element as Element
 
 from ha.cib.language import scores
-from ha.cib.language.history import NOT_CONFIGURED, parse_transition_key
+from ha.cib.language.history import FIRST_STARTS, NOT_CONFIGURED, parse_transition_key
 from ha.cib.language.node_names import is_same_node
 from ha.cib.language.options import ClusterOptions
 from ha.cib.language.scores import readable
+from ha.cib.language.stop_bans import read_stop_bans, with_stop_bans
 from ha.cib.language.survivor import set_quorum
 from ha.cib.language.values import is_true
 from ha.cib.language.xml_text import quoteattr
@@ -116,6 +117,19 @@ def _remover(paths: list[str]) -> Callable[[Element], None]:
     return apply
 
 
+def _with_lifted_bans(cleanup: Change, state_path: str, names: set[str]) -> Change:
+    """Return a cleanup that also removes the stop bans of these primitives from a node_state."""
+
+    def apply(root: Element) -> None:
+        cleanup.apply(root)
+        state = at(root, state_path)
+        text = state.get(FIRST_STARTS, "")
+        kept = {name: ban for name, ban in read_stop_bans(text).items() if name not in names}
+        state.set(FIRST_STARTS, with_stop_bans(text, kept))
+
+    return Change(cleanup.words, cleanup.command, apply)
+
+
 def _removal(words: str, command: str, *paths: str) -> Change:
     return Change(words, command, _remover(list(paths)), paths)
 
@@ -187,8 +201,12 @@ class Candidates:
         else:
             states = [each for each in (self._state(),) if each is not None]
             command, words = f"{command} --node {quote(self.node.name)}", f"{words} on {self.node.name}"
-        if paths := [path for state in states for path in self._failure_paths(state, names)]:
-            yield _removal(words, command, *paths)
+        paths = [path for state in states for path in self._failure_paths(state, names)]
+        removal = _removal(words, command, *paths)
+        if not names.isdisjoint(self.node.stop_bans) and (state := self._state()) is not None:
+            yield _with_lifted_bans(removal, path_of(state), names)
+        elif paths:
+            yield removal
 
     @staticmethod
     def _failure_paths(state: Element, names: set[str]) -> list[str]:

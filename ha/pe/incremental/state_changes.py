@@ -13,6 +13,7 @@ from lxml.etree import _Element as Element
 
 from ha.cib.language.history import FIRST_STARTS
 from ha.cib.language.parse import parse_own
+from ha.cib.language.stop_bans import read_stop_bans
 from ha.pe.model import commitments
 from ha.pe.model.relevant_attributes import resource_of
 
@@ -28,7 +29,7 @@ class Changes(NamedTuple):
     """The differences between two versions of a node_state."""
 
     names: set[str]
-    """The resources whose fail counts or similar attributes have changed."""
+    """The resources whose fail counts, stop bans or similar attributes have changed."""
     attributes: set[str]
     """The other transient attributes that have changed."""
     of_node: bool
@@ -66,10 +67,11 @@ def changes_between(before: bytes, after: bytes) -> Changes | None:
         return Changes(set(), set(), False)
     one, other = parse_own(before), parse_own(after)
     of_node = any(one.get(name) != other.get(name) for name in MEMBERSHIP_ATTRIBUTES)
+    bans, other_bans = (read_stop_bans(each.get(FIRST_STARTS)) for each in (one, other))
     attributes = _changed_attributes(one, other)
     if attributes is None:
         return None
-    names: set[str] = set()
+    names = {name for name, _ in bans.items() ^ other_bans.items()}
     others: set[str] = set()
     for attribute in attributes:
         if (resource := resource_of(attribute)) is None:

@@ -14,6 +14,7 @@ from typing import ClassVar, Literal, NamedTuple, Protocol
 from ha.cib.language.digits import number
 from ha.cib.language.element import Element
 from ha.cib.language.scores import INFINITY
+from ha.cib.language.stop_bans import StopBan
 from ha.pe.model.assignment_counts import AssignmentCounts
 from ha.pe.model.constraint import TicketDependency
 from ha.pe.model.document import Document
@@ -42,7 +43,7 @@ class Node:
         "assigned_count", "attributes", "awaited", "count", "digests", "discovery", "expected_up", "fail_standby",
         "failure_attributes", "id", "is_remote_kind", "is_unreachable", "maintenance", "name", "node", "online",
         "pending", "priority", "probes_allowed", "remote", "remote_fenced", "remote_maintenance", "remote_reset",
-        "running", "score", "seen", "shutdown", "standby", "unclean", "unpacked", "utilization",
+        "running", "score", "seen", "shutdown", "standby", "stop_bans", "unclean", "unpacked", "utilization",
     )  # fmt: skip
 
     def __init__(self, id: str, name: str, is_remote_kind: bool, score: int) -> None:
@@ -56,6 +57,8 @@ class Node:
         self.attributes: dict[str, str] = {}
         self.failure_attributes: dict[str, list[tuple[str, str, str]]] | None = None
         """By primitive: the kind, the instance and the value of each fail count and failure time in `attributes`."""
+        self.stop_bans: dict[str, StopBan] = {}
+        """By the id of the primitive whose failed stop has got the node fenced."""
         self.utilization: dict[str, int] = {}
         self.digests: dict[object, object] = {}
         self.running: list[Resource] = []

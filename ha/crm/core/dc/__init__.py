@@ -37,7 +37,7 @@ Resources
     running_operations  shows slow operations in the status
     courier             delivers actions to the nodes; `routes` checks the way to a remote node
     results             processes the members' reports
-    first_starts        limits the fencing that a resource can cause before it has ever started
+    failed_stops        decides whether a failed stop gets its node fenced; `first_starts` records what has ever run
     migrations          live migrations
     cleanups            deletions of history outside a transition
     monitor_audit       starts a monitor again that the status has and lrmd lacks

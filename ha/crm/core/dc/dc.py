@@ -20,9 +20,9 @@ from ha.crm.core.dc.courier import Courier
 from ha.crm.core.dc.departures import Departures
 from ha.crm.core.dc.dispatcher import Dispatcher
 from ha.crm.core.dc.fail_counts import FailCounts
+from ha.crm.core.dc.failed_stops import FailedStops
 from ha.crm.core.dc.fenced_peer import FencedPeer
 from ha.crm.core.dc.fencing import Fencing
-from ha.crm.core.dc.first_starts import FirstStarts
 from ha.crm.core.dc.graph_actions import GraphActions
 from ha.crm.core.dc.history import HistoryRecorder
 from ha.crm.core.dc.joins import Joins
@@ -93,7 +93,8 @@ class Dc:
         self.cib = CibSession(m.context, m.membership, m.role, m.subscription)
         self.status = StatusWriter(m.context, m.membership, m.configuration, self.cib, self.actions)
         self.nodes = NodeStates(m.context, m.membership, m.configuration, self.status, m.alerts)
-        self.history = HistoryRecorder(m.context, self.status, FirstStarts(m.configuration, self.status))
+        self.failed_stops = FailedStops(m.configuration, self.status)
+        self.history = HistoryRecorder(m.context, self.status, self.failed_stops)
         self.fail_counts = FailCounts(m.context, m.configuration)
         self.joins = Joins(m.context, m.membership, m.role)
         self.migrations = Migrations(m.membership, self.status, self.joins, self.triggers)
@@ -137,7 +138,7 @@ class Dc:
         )
         self.scheduler = Scheduler(m.local, shared, m.fsm, m.scheduler_runs, self.graph, self.fencing, self.recovery)
         self.resource_requests = ResourceRequests(
-            m.local, shared, self.cleanups, self.restarts, self.results, self.remote_nodes
+            m.local, shared, self.cleanups, self.restarts, self.results, self.remote_nodes, self.failed_stops
         )
         self.node_requests = NodeRequests(m.local, shared, m.node_list, self.remote_nodes)
         self.waits = Waits(m.local, shared, self.recovery, self.fencing, guard)
@@ -296,6 +297,7 @@ class Dc:
             self.commitments.review()
             self.properties.write()
             self.recovery.review()
+            self.failed_stops.drop_deleted()
 
     def _on_cib_loaded(self, cib: etree._Element) -> None:
         """Bring a freshly loaded CIB up to what this node knows.

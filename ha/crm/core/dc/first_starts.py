@@ -1,13 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Limits the fencing that a resource can cause if it has never started with its present parameters.
+"""Records whether a resource has ever started with its present parameters, or has only failed to stop with them.
 
-Problem. With a mistyped parameter, many agents fail their stop as well as their start. Each node that tries the
-resource is then fenced, and again after every boot.
-
-Rule. The first failed stop of such a resource is handled as usual. The history entry of each later one gets the
-attribute NEVER_STARTED, for which the scheduler blocks the resource unless its stop has an on-fail. The DC decides this
-as it records the results, so of several stops that fail at once, only one is the first. A stop has the parameters of
-its start, even if they have been corrected since.
+With a mistyped parameter, many agents fail their stop as well as their start, on every node. From this record,
+`failed_stops` lets only the first of these stops get a node fenced. A stop has the parameters of its start, even if
+they have been corrected since.
 
 A resource without a mark counts as never started, for example one that has been stopped since an upgrade. That error
 leaves one resource blocked, while the opposite one would fence every node.
@@ -15,13 +11,13 @@ leaves one resource blocked, while the opposite one would fence every node.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 
 from ha.cib.language.digests import digested_parameters
-from ha.cib.language.history import FIRST_STARTS, NEVER_STARTED, NOT_RUNNING
+from ha.cib.language.history import FIRST_STARTS, NOT_RUNNING
 from ha.crm.core.dc.status_writer import StatusWriter
 from ha.crm.core.member.configuration import KnownConfiguration
-from ha.crm.model.first_starts import Mark, marks_text, read_marks, short_digest
+from ha.crm.model.first_starts import Mark, identity_of, marks_text, primitive_id, read_marks, short_digest, with_marks
 from ha.crm.model.history import RELOADS, is_failure
 from ha.lrm.msg import OperationResult
 
@@ -36,17 +32,23 @@ class FirstStarts:
         self._pruned_for: Mapping[str, object] | None = None
         """The configured primitives when the marks of deleted ones were last removed."""
 
-    def on_result(self, node: str, result: OperationResult, entries: Iterable[dict[str, str]]) -> None:
-        """Record what a result shows, and add NEVER_STARTED to its new history `entries` if the rule applies."""
-        if result.operation == "stop" and is_failure(result):
-            if self._is_repeated_failure(node, result):
-                for entry in entries:
-                    entry[NEVER_STARTED] = entry["transition-magic"]
-        elif _shows_start(result):
+    def on_result(self, node: str, result: OperationResult) -> None:
+        if _shows_start(result):
             self._on_started(node, result)
 
+    def record_failed_stop(self, node: str, result: OperationResult) -> bool:
+        """Return True if the resource has never started, and another stop has failed before. Record the first one."""
+        name, failure = primitive_id(result), Mark(self._definition(result), identity_of(node, result))
+        configuration = self._configuration.current
+        has_lost_rules = result.started_as is not None and name in configuration.varying_definitions
+        is_unknown = has_lost_rules or not configuration.has(name)  # the definition of its start cannot be compared
+        marks = [each for each in self._marks_for(name).values() if is_unknown or each.definition == failure.definition]
+        if not marks:
+            self._set(node, name, failure)
+        return bool(marks) and all(each.failed_stop not in ("", failure.failed_stop) for each in marks)
+
     def _on_started(self, node: str, result: OperationResult) -> None:
-        name, started = _primitive_id(result), Mark(self._definition(result))
+        name, started = primitive_id(result), Mark(self._definition(result))
         marks = self._marks_for(name)
         known = [mark for mark in marks.values() if mark.definition == started.definition]
         # After a failed stop, a monitor may find what a failed start has left behind.
@@ -56,22 +58,10 @@ class FirstStarts:
             self._set(other, name, None)
         self._set(node, name, started)
 
-    def _is_repeated_failure(self, node: str, result: OperationResult) -> bool:
-        """Return True if the resource has never started, and another stop has failed before. Record the first one."""
-        name, failure = _primitive_id(result), Mark(self._definition(result), _identity(node, result))
-        configuration = self._configuration.current
-        has_lost_rules = result.started_as is not None and name in configuration.varying_definitions
-        is_unknown = has_lost_rules or not configuration.has(name)  # the definition of its start cannot be compared
-        marks = [each for each in self._marks_for(name).values() if is_unknown or each.definition == failure.definition]
-        if not marks:
-            self._set(node, name, failure)
-            self._status.make_durable()
-        return bool(marks) and all(each.failed_stop not in ("", failure.failed_stop) for each in marks)
-
     def _definition(self, result: OperationResult) -> str:
         agent, given = result.started_as or (result.resource, result.parameters)
         parameters = sorted(digested_parameters(given).items())
-        varying = self._configuration.current.varying_definitions.get(_primitive_id(result))
+        varying = self._configuration.current.varying_definitions.get(primitive_id(result))
         return varying or short_digest(agent.agent_class, agent.provider, agent.agent_type, parameters)
 
     # The marks -------------------------------------------------------------------------------------------------------
@@ -91,7 +81,8 @@ class FirstStarts:
         is_added = marks.pop(name, None) is None
         new = {} if mark is None else {name: mark}
         # Appending keeps the first start of thousands of resources from taking quadratic time.
-        text = f"{self._parsed[node][0] if is_added else marks_text(marks)} {marks_text(new)}".strip()
+        before = self._parsed[node][0]
+        text = f"{before if is_added else with_marks(before, marks)} {marks_text(new)}".strip()
         marks.update(new)
         self._parsed[node] = text, marks
         self._status.copy.set_state(node, {FIRST_STARTS: text})
@@ -107,19 +98,10 @@ class FirstStarts:
             deleted -= {name.partition(":")[0] for name in record.active_among(deleted)}
         for node in [node for node in status.nodes if not deleted.isdisjoint(self._marks_on(node))]:
             kept = {name: mark for name, mark in self._marks_on(node).items() if name not in deleted}
-            status.set_state(node, {FIRST_STARTS: marks_text(kept)})
+            status.set_state(node, {FIRST_STARTS: with_marks(self._parsed[node][0], kept)})
 
 
 def _shows_start(result: OperationResult) -> bool:
     """Return True if the resource runs. A probe does not count: a mistake can make it find the resource everywhere."""
     is_running = result.status == "done" and result.rc != NOT_RUNNING and not is_failure(result)
     return is_running and (result.operation in STARTING or (result.operation == "monitor" and result.interval_ms > 0))
-
-
-def _identity(node: str, result: OperationResult) -> str:
-    """Return a text by which a result is recognised if its node sends it again."""
-    return short_digest(node, result.user_data, result.last_run_s)
-
-
-def _primitive_id(result: OperationResult) -> str:
-    return result.resource.id.partition(":")[0]

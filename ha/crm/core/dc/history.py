@@ -17,7 +17,7 @@ from ha.cib.language.history import (
     operation_key,
     parse_transition_key,
 )
-from ha.crm.core.dc.first_starts import FirstStarts
+from ha.crm.core.dc.failed_stops import FailedStops
 from ha.crm.core.dc.status_writer import StatusWriter
 from ha.crm.core.member.context import Context
 from ha.crm.model.history import (
@@ -47,8 +47,8 @@ CHANGES_ROLE = frozenset({"promote", "demote"})
 
 
 class HistoryRecorder:
-    def __init__(self, context: Context, status: StatusWriter, first_starts: FirstStarts) -> None:
-        self._context, self._status, self._first_starts = context, status, first_starts
+    def __init__(self, context: Context, status: StatusWriter, failed_stops: FailedStops) -> None:
+        self._context, self._status, self._failed_stops = context, status, failed_stops
         self._cancelled_monitors: set[tuple[str, str, str]] = set()
         """The node, resource and entry id of recurring operations that a change of role has ended."""
 
@@ -72,7 +72,7 @@ class HistoryRecorder:
             return False
         is_new = False
         new_entries = entries(result, node, metadata)
-        self._first_starts.on_result(node, result, new_entries)
+        self._failed_stops.on_result(node, result, new_entries)
         if new_entries and result.operation == "stop":
             is_new = self.drop_recurring(node, name)
         if result.operation in CHANGES_ROLE:
@@ -281,7 +281,7 @@ class HistoryRecorder:
                     continue
                 else:
                     new_failures.append(result)
-            self._first_starts.on_result(node, result, new_entries)
+            self._failed_stops.on_result(node, result, new_entries)
             resources[name] = result.resource
             wanted.setdefault(name, {}).update({entry["id"]: entry for entry in new_entries})
         number = max((int(entry["call-id"]) for each in wanted.values() for entry in each.values()), default=0)

@@ -7,6 +7,7 @@ from msgspec.structs import replace
 
 from ha.cib.language.node_names import find_node_name
 from ha.crm.core.dc.cleanups import Cleanups
+from ha.crm.core.dc.failed_stops import FailedStops
 from ha.crm.core.dc.remote_nodes import RemoteNodes
 from ha.crm.core.dc.restarts import Restarts
 from ha.crm.core.dc.results import Results
@@ -26,16 +27,16 @@ class ResourceRequests:
 
     def __init__(
         self, local: LocalState, shared: SharedParts, cleanups: Cleanups, restarts: Restarts, results: Results,
-        remote_nodes: RemoteNodes,
+        remote_nodes: RemoteNodes, failed_stops: FailedStops,
     ) -> None:  # fmt: skip
         self._context = local.context
         self._status, self._history, self._fail_counts = shared.status, shared.history, shared.fail_counts
         self._joins, self._triggers, self._migrations = shared.joins, shared.triggers, shared.migrations
         self._cleanups, self._restarts, self._results = cleanups, restarts, results
-        self._remote_nodes = remote_nodes
+        self._remote_nodes, self._failed_stops = remote_nodes, failed_stops
 
     def clean_up(self, request: Cleanup) -> Done:
-        """Delete the history and the fail counts of the selected resources, so that the scheduler probes them again."""
+        """Delete the selected resources' history, fail counts and stop bans. The scheduler then probes them again."""
         status = self._status.copy
         selected = find_node_name(request.node, status.nodes) if request.node else None
         if request.node and selected is None:
@@ -54,6 +55,8 @@ class ResourceRequests:
                 self._clear(node, name, member, is_container=name in containers)
         self._restarts.clear(request.resource_id, selected or "")
         operation = request.operation if request.only_failed else ""
+        if operation in ("", "stop"):
+            self._failed_stops.lift_bans(request.resource_id, selected or "")
         for name in self._counted_names(request):
             self._fail_counts.clear(name, request.node, operation, request.interval_ms)
         self._triggers.request_run(f"cleanup of {request.resource_id or 'all resources'}")

@@ -4,8 +4,9 @@
 from __future__ import annotations
 
 from ha.cib.language.element import Element, attribute_values
-from ha.cib.language.history import JOIN, SESSION, UNVERIFIED, is_cancelled, operation_key
+from ha.cib.language.history import FIRST_STARTS, JOIN, SESSION, UNVERIFIED, is_cancelled, operation_key
 from ha.cib.language.scores import MINUS_INFINITY
+from ha.cib.language.stop_bans import read_stop_bans
 from ha.cib.language.values import integer, ms_to_s
 from ha.pe.core.actions.fencing import fence_node
 from ha.pe.core.actions.operations import (
@@ -32,6 +33,7 @@ from ha.pe.model.roles import Role
 
 def read_node_history(cluster: Cluster, state: Element, node: Node) -> None:
     """Read the operation history in one node_state, and update the state of every resource that it mentions."""
+    node.stop_bans = read_stop_bans(state.get(FIRST_STARTS))
     orphaned_launch = False
     histories = histories_of(cluster, state)
     is_disconnected = not node.online and node.is_remote_kind and state.get(SESSION) is not None

@@ -20,7 +20,7 @@ from ha.cib.language.history import (
     UNDER_WAY,
     UNIMPLEMENTED,
     Execution,
-    has_never_started,
+    spares_node,
 )
 from ha.cib.language.scores import MINUS_INFINITY
 from ha.cib.language.values import integer, ms_to_s
@@ -388,8 +388,8 @@ def _failure_handling(entry: Entry) -> tuple[OnFail, Role]:
     on_fail = reaction(resource, entry.task, entry.interval_ms, meta.get("on-fail"))
     if on_fail is OnFail.BLOCK and entry.task != "stop" and _is_committed_to_stop(entry):
         on_fail = OnFail.RESTART
-    if on_fail is OnFail.FENCE_NODE and has_never_started(entry.element) and meta.get("on-fail", "").lower() != "fence":
-        on_fail = OnFail.BLOCK  # an extension: see ha.crm.core.dc.first_starts
+    if on_fail is OnFail.FENCE_NODE and spares_node(entry.element) and meta.get("on-fail", "").lower() != "fence":
+        on_fail = OnFail.BLOCK  # an extension: see ha.crm.core.dc.failed_stops
     return on_fail, role_after_failure(resource, entry.task, on_fail)
 
 
