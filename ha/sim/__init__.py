@@ -31,6 +31,7 @@ What drives it:
   pairs                  the runs with two nodes, and the checkers of the node that has lost its peer
   planned_stops          the runs that stop nodes in maintenance, or after a failure was cleared
   planned_actions        the runs in which stops, reloads, standby and node changes must fence and reset nobody
+  failing_stops          the runs in which a stop fails again after every boot, and must cause no loop of fencings
   search                 one more fault after every step of a failover
   replay                 replays recordings of real workers
 

@@ -142,6 +142,9 @@ MIXED_SEEDS = 21_000_000
 PLANNED_ACTION_SEEDS = 22_000_000
 """From this seed on, planned actions must fence and reset nobody (`ha.sim.planned_actions`)."""
 
+FAILING_STOP_SEEDS = 23_000_000
+"""From this seed on, a resource's stop fails on some nodes after every boot (`ha.sim.failing_stops`)."""
+
 MIN_FAULTS, MAX_FAULTS = 5, 18
 
 
@@ -372,6 +375,8 @@ def plan(seed: int, layer: str = "heartbeat") -> Plan:
 
 def _drawn(seed: int) -> Plan:
     chance = Random(f"{seed}/plan")
+    if seed >= FAILING_STOP_SEEDS:
+        return _with_failing_stops(chance)
     if seed >= PLANNED_ACTION_SEEDS:
         return _with_planned_actions(chance)
     if seed >= MIXED_SEEDS:
@@ -435,6 +440,20 @@ def _drawn(seed: int) -> Plan:
         older=chance.randrange(1, nodes + 1) if chance.random() < OLDER_SHARE else 0,
         tie_breaker=chance.choice(TIE_BREAKER_CHOICES) if nodes % 2 == 0 and seed % 7 in TIE_BREAKER_SEEDS else "",
         detector="adaptive" if seed % 11 in ADAPTIVE_SEEDS else "fixed",
+    )
+
+
+def _with_failing_stops(chance: Random) -> Plan:
+    nodes = chance.choice((2, 2, 3, 3, 3, 4))
+    return Plan(
+        nodes=nodes,
+        fencing=True,
+        profile="failing stops",
+        faults=chance.randrange(2, 4),
+        drift_ppm=(0,) * nodes,
+        promotions=chance.random() < 0.25,
+        chained=chance.random() < 0.5,
+        variations=(STICKY,) * (chance.random() < 0.5),
     )
 
 

@@ -21,6 +21,7 @@ from ha.sim.agents import AgentCall
 from ha.sim.causes import Causes
 from ha.sim.computer import Computer
 from ha.sim.constraints import constraints_of
+from ha.sim.failing_stops import FailingStops
 from ha.sim.guarantees import membership_event
 from ha.sim.monitoring import Monitor, monitor_intervals
 from ha.sim.operators import Command, Round
@@ -181,6 +182,8 @@ def swarm_for(seed: int) -> type[Swarm]:
         return Pairs
     if drawn.profile == "planned":
         return PlannedActions
+    if drawn.profile == "failing stops":
+        return FailingStops
     if drawn.has_planned_stops:
         return PlannedStops
     if drawn.fails_partly:

@@ -19,6 +19,7 @@ from lxml import etree
 from msgspec import Struct
 
 from ha.attrd.msg import Attributes, QueryAttributes, UpdateAttribute
+from ha.cib.language.history import spares_node
 from ha.cib.msg import Operation, Write, Written
 from ha.crm.model.status import GRACE, SHUTDOWN
 from ha.lib.machine import Message
@@ -34,6 +35,7 @@ from ha.sim.faults import FAULT_PAUSE_US, FaultContext, restore_link_quality
 from ha.sim.forking import in_fork
 from ha.sim.guarantees import AgreedViews, NoRestarts, OneQuorum
 from ha.sim.monitoring import Monitor, agent_monitors, await_monitors
+from ha.sim.node import Node
 from ha.sim.plan import REPLICA, Plan, plan
 from ha.sim.programs import Program
 from ha.sim.rings.service import corosync_of
@@ -342,7 +344,22 @@ class Swarm:
                 return
             if self.world.agenda.now_us >= limit_us:
                 raise NotIdle("; ".join(wrong))
+            self._clean_up_blocked()
             self.world.run_for(1_000)
+
+    def _clean_up_blocked(self) -> None:
+        """Clean up the resources that wait for an operator, because a stop has failed again after a fencing."""
+        if (dc := self._node_of_dc()) is None:
+            return
+        shared = segments(dc.host)
+        entries = etree.fromstring(shared.kept[shared.newest].xml).iterfind(".//lrm_rsc_op[@operation='stop']")
+        for name in sorted({each.get("operation_key", "") for each in entries if spares_node(each)}):
+            self.cluster.clean_up(name.removesuffix("_stop_0"), dc.name, only_failed=True)
+
+    def _node_of_dc(self) -> Node | None:
+        """Return a node that runs the DC's workers. A deleted node may still run them, for a cluster of its own."""
+        nodes = (node for node in self.cluster.powered() if node.name in self.counted())
+        return next((node for node in nodes if "pengine" in node.processes), None)
 
     # Convergence -----------------------------------------------------------------------------------------------------
 
@@ -355,10 +372,9 @@ class Swarm:
 
     def _missed_actions(self) -> list[str]:
         """Return the actions that an idle DC has missed: those that the scheduler still wants, or that are pending."""
-        dcs = [node for node in self.cluster.powered() if "pengine" in node.processes]
-        if not dcs:
+        if (dc := self._node_of_dc()) is None:
             return []
-        shared, clock, now_us = segments(dcs[0].host), dcs[0].clock, self.world.agenda.now_us
+        shared, clock, now_us = segments(dc.host), dc.clock, self.world.agenda.now_us
         cib = shared.kept[shared.newest].xml
         graph = schedule(cib, (clock.instant(now_us) + clock.wall_offset_ms(now_us)) // 1000).graph_xml
         root = etree.fromstring(cib)

@@ -14,6 +14,7 @@ from ha.sim.__main__ import run_seed
 from ha.sim.plan import (
     ARBITER_SEEDS,
     BLOCKING_SEEDS,
+    FAILING_STOP_SEEDS,
     GIVING_UP_SEEDS,
     LONG_PARTITION_SEEDS,
     MIXED_SEEDS,
@@ -49,6 +50,7 @@ LATER_KINDS = (
     PLANNED_STOP_SEEDS,
     MIXED_SEEDS,
     PLANNED_ACTION_SEEDS,
+    FAILING_STOP_SEEDS,
 )
 
 FOUND = (
@@ -65,6 +67,7 @@ FOUND = (
     770,  # a new attrd's request for the tables overtook its predecessor's multicasts
     3850,  # a partitioned node treated a failed stop as successful, and kept petting its watchdog
     123,  # the simulator's own fault: it expected an idle cluster while a fence agent still hung
+    870031,  # the simulator's own fault: it looked for missed actions in the CIB of a deleted node
     3000122,  # the source of a migration had a late clock: an old stop on the target seemed to have come after it
     3000279,  # a migration was killed for an urgent stop after its guest had moved, and the target was not probed
     3001053,  # a resource that a node was allowed to leave running became managed again before the node had gone
