@@ -20,7 +20,7 @@ APP_WITH_WEB = [{"colocation": {"resource": "app", "with": "web"}}]
 def harms(node, proposal=None, absent=()):
     """Return the code and the subjects of each harm."""
     plan, transient = (None, ()) if proposal is None else (proposal.plan, getattr(proposal, "transient", ()))
-    found = assess(node.root, plan, transient=transient, absent=absent)
+    found = assess(node.root, plan, transient=transient, absent=absent, will_write=True)
     assert not any("could not find out" in each for each in found.warnings), found.warnings
     return [(each.code, *each.subjects) for each in found.harms]
 
