@@ -73,7 +73,7 @@ def stop_all_resources(
         for name, mark in stop_marks(editor.cluster, [each.node for each in proposal.transient]).items():
             set_transient(root, name, STOPPING, mark)
         return commit(
-            root, proposal, timeout_s=timeout_s, on_progress=on_progress,
+            root, proposal, timeout_s=timeout_s, on_progress=on_progress, force=True,  # the stop of all is asked for
             before=lambda: editor.write("modify", f"<status>{states}</status>", scope="status"),
         )  # fmt: skip
     finally:
