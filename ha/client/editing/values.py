@@ -4,10 +4,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import chain
 
 from ha.cib.language.element import Element, children
 from ha.cib.language.xml_text import quoteattr
+from ha.cib.model.query import address_of
 from ha.client.editing.editor import Editor
+from ha.client.source.shared_pairs import make_own, shared_pairs
 from ha.pe.model.cluster import Resource
 
 PARAMETERS, META, UTILIZATION = "instance_attributes", "meta_attributes", "utilization"
@@ -16,9 +19,11 @@ TRIAL_ID_PREFIX = "ha-trial-"
 
 
 def find_pair(element: Element, tag: str, name: str) -> Element | None:
-    """Return the first nvpair of that name in any of the element's sets with this tag."""
-    pairs = (pair for block in children(element, tag) for pair in children(block, "nvpair"))
-    return next((pair for pair in pairs if pair.get("name") == name), None)
+    """Return the first nvpair of that name in any of the element's sets with this tag, or else a shared one."""
+    pairs = (pair for block in children(element, tag) for pair in block.iterfind("nvpair[@id]"))
+    own = (pair for pair in pairs if pair.get("name") == name)
+    shared = (each.definition for each in shared_pairs(element, tag) if each.name == name)
+    return next(chain(own, shared), None)
 
 
 class Values:
@@ -38,7 +43,7 @@ class Values:
         """
 
         def has_it(element: Element) -> bool:
-            return self._find(element, name)[1] is not None
+            return bool(self._find(element, name)) or self._is_shared(element, name)
 
         own, parent = resource.orig_xml, resource.parent
         if self._tag != META or resource.outermost.is_bundle:
@@ -51,41 +56,70 @@ class Values:
         return [*members, parent.orig_xml if parent is not None and parent.is_clone and not has_it(own) else own]
 
     def set(self, element: Element, name: str, value: str) -> tuple[str, str]:
-        """Write one nvpair, and return the ids of its set and of itself.
+        """Write an attribute, and return the ids of its set and of its nvpair.
 
         A new nvpair goes into the set `set_id`, else into the first set without a rule, else into a new one.
         """
-        editor, tag, resource = self._editor, self._tag, str(element.get("id"))
-        block, pair = self._find(element, name)
-        if block is None:
-            block = next((each for each in self._sets(element) if self._set_id or each.find("rule") is None), None)
-        set_id = str(block.get("id")) if block is not None else self._set_id or editor.unused_id(resource, tag)
-        pair_id = str(pair.get("id")) if pair is not None else self._pair_id or editor.unused_id(set_id, name)
-        xml = f"<nvpair id={quoteattr(pair_id)} name={quoteattr(name)} value={quoteattr(value)}/>"
-        xml = f"<{element.tag} id={quoteattr(resource)}><{tag} id={quoteattr(set_id)}>{xml}</{tag}></{element.tag}>"
-        editor.write("modify", xml, scope="resources")
-        return set_id, pair_id
+        tag, resource = self._tag, str(element.get("id"))
+        places = self._own_places(element, name) or [self._new_place(element, name)]
+        sets = "".join(
+            f"<{tag} id={quoteattr(set_id)}>"
+            f"<nvpair id={quoteattr(pair_id)} name={quoteattr(name)} value={quoteattr(value)}/></{tag}>"
+            for set_id, pair_id in places
+        )
+        xml = f"<{element.tag} id={quoteattr(resource)}>{sets}</{element.tag}>"
+        self._editor.write("modify", xml, scope="resources")
+        return places[0]
 
     def delete(self, element: Element, name: str) -> str:
-        """Remove one nvpair. Returns its id, or "" if there was none."""
-        _, pair = self._find(element, name)
-        if pair is None:
-            return ""
-        self._editor.write("delete", f"<nvpair id={quoteattr(str(pair.get('id')))}/>", scope="resources")
-        return str(pair.get("id"))
+        """Remove an attribute. Returns the id of its nvpair, or "" if there was none."""
+        pair_ids = [pair_id for _, pair_id in self._own_places(element, name)]
+        for pair_id in pair_ids:
+            self._editor.write("delete", f"<nvpair id={quoteattr(pair_id)}/>", scope="resources")
+        return next(iter(pair_ids), "")
+
+    def _own_places(self, element: Element, name: str) -> list[tuple[str, str]]:
+        """Return the ids of the sets and nvpairs that must change. Shared pairs first become the resource's own."""
+        places = self._find(element, name)
+        if self._is_shared(element, name):
+            places += make_own(self._editor.cib, address_of(element), self._tag, name)
+        return places
+
+    def _new_place(self, element: Element, name: str) -> tuple[str, str]:
+        block = next((each for each in self._sets(element) if self._set_id or each.find("rule") is None), None)
+        if block is not None:
+            set_id = str(block.get("id"))
+        else:
+            set_id = self._set_id or self._editor.unused_id(str(element.get("id")), self._tag)
+        return set_id, self._pair_id or self._editor.unused_id(set_id, name)
+
+    def _is_shared(self, element: Element, name: str) -> bool:
+        """Return True if a matching nvpair of that name comes by id-ref."""
+        return any(
+            each.name == name
+            and self._set_id in (None, each.block.get("id"))
+            and self._pair_id in (None, each.definition.get("id"))
+            for each in shared_pairs(element, self._tag)
+        )
 
     def _sets(self, element: Element) -> list[Element]:
         """Return the resource's own sets. A set with an id-ref is another resource's."""
         sets = (each for each in children(element, self._tag) if not str(each.get("id")).startswith(TRIAL_ID_PREFIX))
         return [block for block in sets if block.get("id") and self._set_id in (None, block.get("id"))]
 
-    def _find(self, element: Element, name: str) -> tuple[Element | None, Element | None]:
-        """Return (set, nvpair) for the first matching nvpair of that name, or (None, None)."""
-        for block in self._sets(element):
-            for pair in children(block, "nvpair"):
-                if pair.get("name") == name and self._pair_id in (None, pair.get("id")):
-                    return block, pair
-        return None, None
+    def _find(self, element: Element, name: str) -> list[tuple[str, str]]:
+        """Return the ids of the set and of the nvpair for the first own match, and for each that could override it.
+
+        A later match in a set with a rule is left out, because it is a deliberate exception.
+        """
+        found = [
+            (block, pair)
+            for block in self._sets(element)
+            for pair in block.iterfind("nvpair[@id]")
+            if pair.get("name") == name and self._pair_id in (None, pair.get("id"))
+        ]
+        found[1:] = [(block, pair) for block, pair in found[1:] if block.find("rule") is None]
+        return [(str(block.get("id")), str(pair.get("id"))) for block, pair in found]
 
 
 def _members(element: Element) -> Iterator[Element]:

@@ -16,10 +16,13 @@ from lxml.etree import _Element as Element
 
 from ha.cib.language.ids import derive_id
 from ha.cib.language.node_names import node_key
+from ha.cib.language.parse import parse_own
+from ha.cib.model.query import address_of
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.process.remote_shell import playground_node, run_on
 from ha.client.source.cib import CibSource
+from ha.client.source.shared_pairs import make_own, shared_pairs
 from ha.lrm.model.alerts import SHIPPED_NAMES, STORED_WEBHOOK
 from ha.root import Root
 from ha.runner import secrets as files
@@ -107,6 +110,10 @@ def parameter_in(cib: Element, resource: str, parameter: str) -> str:
 def set_parameter(source: CibSource, cib: Element, resource: str, parameter: str, value: str | None) -> None:
     """Set a primitive's or alert's parameter, or delete it if `value` is None. `cib` was read from `source`."""
     owner = _owner(cib, resource)
+    if _shared(owner, parameter) is not None:
+        make_own(source, address_of(owner), "instance_attributes", parameter)
+        cib = parse_own(source.read())
+        owner = _owner(cib, resource)
     pair = _pair(owner, parameter)
     taken = {each.get("id") for each in cib.iterfind("configuration//*[@id]")}
     if pair is not None:
@@ -147,4 +154,11 @@ def _pair(owner: Element, parameter: str) -> Element | None:
     """Return the element with the parameter's value. For a webhook, that is the stored recipient, or else the first."""
     if _is_webhook(owner, parameter):
         return min(owner.iterfind("recipient"), key=lambda each: each.get("value") != files.MAGIC, default=None)
-    return next((p for p in owner.iterfind("instance_attributes/nvpair") if p.get("name") == parameter), None)
+    own = (pair for pair in owner.iterfind("instance_attributes/nvpair[@id]") if pair.get("name") == parameter)
+    return next(own, _shared(owner, parameter))
+
+
+def _shared(owner: Element, parameter: str) -> Element | None:
+    """Return the definition of a parameter that comes by id-ref."""
+    found = (each.definition for each in shared_pairs(owner, "instance_attributes") if each.name == parameter)
+    return next(found, None)
