@@ -28,6 +28,7 @@ from ha.cib.model.version import version_of
 from ha.client import changes
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.plan.current import cib_to_change
 from ha.client.plan.differences import differences
 from ha.client.plan.model import Difference, Plan
 from ha.client.plan.sole_copies import carry_over
@@ -94,7 +95,7 @@ def plan_restore(root: Root, number: str) -> Plan:
     The list of nodes, standby, maintenance, accepted warnings and the options that the cluster itself writes stay as
     they are now. So do the records of where the latest data is: PostgreSQL's sole copy, and DRBD's bans.
     """
-    current = changes.current_cib(root)
+    current = cib_to_change(root)
     earlier = copy.deepcopy(_section(_find(root, current, number), "configuration"))
 
     def restore(cib: Element) -> None:

@@ -19,7 +19,7 @@ from ha.client.editing.transient import set_transient
 from ha.client.errors import ClientError, SourceError
 from ha.client.exit_codes import Exit, words
 from ha.client.source.attributes import name_pattern
-from ha.client.source.cib import open_cib
+from ha.client.source.cib import catch_up, open_cib
 from ha.client.source.cib_choice import chosen_file
 from ha.client.source.nodes import find_node, target_node
 from ha.client.source.pairs import NODE_SECTIONS, SECTIONS, Pair, Pairs, listed
@@ -124,6 +124,8 @@ def _run_command(root: Root, options: argparse.Namespace) -> int:
         if not changed and options.else_permanent:
             return _run_on_permanent(root, options)
         return emit(options, options.request, [])
+    if options.command != "query":
+        catch_up(root, options.request[0])
     pairs = Pairs(open_cib(root, options.request[0]), options.type, node, utilization=options.utilization)
     found = pairs.find(options.name, options.set_name, options.id)
     if options.pattern is not None:

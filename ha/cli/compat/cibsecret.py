@@ -19,7 +19,7 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.plan.failed_starts import drill_advice, failed_starts, fence_devices, retry_advice
 from ha.client.secrets import stored as stored_secrets
-from ha.client.source.cib import open_cib, read_cib
+from ha.client.source.cib import catch_up, open_cib, read_cib
 from ha.client.source.xml_input import parsed
 from ha.lib.escaping import printable
 from ha.root import Root, RootError
@@ -92,6 +92,8 @@ class Command:
         self.options = options
 
     def run(self) -> None:
+        if self.options.command in ("set", "stash", "unstash", "delete") and not self.options.no_cib:
+            catch_up(self.root, PROGRAM)
         getattr(self, f"_{self.options.command}")()
 
     # Commands --------------------------------------------------------------------------------------------------------

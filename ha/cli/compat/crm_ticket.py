@@ -23,7 +23,7 @@ from ha.cli.render import ticket_xml
 from ha.cli.render.result import Result, add_version
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.source.cib import CibSource, open_cib, write_or_fail
+from ha.client.source.cib import CibSource, catch_up, open_cib, write_or_fail
 from ha.client.source.xml_input import parsed, read_file
 from ha.lib.escaping import printable, printable_lines
 from ha.root import Root
@@ -107,7 +107,10 @@ def _run(options: argparse.Namespace) -> Result:
     _check(options)
     if options.xml_file and not options.changes and options.command != "cleanup":
         return query(parsed(read_file(options.xml_file), comments=False), options)
-    return run_command(open_cib(Root.choose(options.root), PROGRAM), options, int(time.time()))
+    root = Root.choose(options.root)
+    if options.command == "cleanup" or any(value is None for _, value in options.changes or ()):
+        catch_up(root, PROGRAM)  # the other changes are always written, and a revocation must not wait
+    return run_command(open_cib(root, PROGRAM), options, int(time.time()))
 
 
 def run_command(cib: CibSource, options: argparse.Namespace, now: int) -> Result:

@@ -5,15 +5,18 @@ from __future__ import annotations
 
 import contextlib
 import os
+import time
 from collections.abc import Callable, Iterator
 from typing import Protocol
 
 from lxml import etree
+from msgspec.structs import replace
 
 from ha.cib.io.layout import SharedMemoryError
 from ha.cib.io.read_once import newest_xml
 from ha.cib.language.parse import parse
 from ha.cib.language.refusal import Refusal
+from ha.cib.language.values import is_true
 from ha.cib.model.document import Document
 from ha.cib.model.query import address_of, answer, select
 from ha.cib.msg import Answer, Operation, Query, StillWaiting, Write, Written
@@ -32,6 +35,10 @@ QUICK_QUERY_TIMEOUT_MS = 300
 """How long a query waits for a hung or busy cib worker before it falls back to shared memory."""
 MAX_SHARED_BYTES = 1024 * 1024
 """The largest CIB that is read from shared memory. A larger one is faster to request from the cib worker."""
+CATCH_UP_TIMEOUT_MS = 3_000
+CATCH_UP_PAUSE_S = 0.003
+_NO_ELEMENT = "/cib/status/nothing"
+"""It is in the status, because a write of the configuration may have to wait for a fencing."""
 
 
 class CibSource(Protocol):
@@ -93,6 +100,33 @@ class LiveCib:
             return self._query_worker(scope, xpath, no_children, self.timeout_ms)
         return part_of(shared, scope, xpath, no_children)
 
+    def catch_up(self) -> None:
+        """Wait until this node's copy has every change that any node has acknowledged.
+
+        The other nodes publish a change a moment after its writer. A command that decided on the older copy could find
+        nothing to do, and report success. So this sends a write that changes nothing, whose answer has the version of
+        the CIB primary. If no primary with quorum answers in time, this node's copy is the best there is.
+        """
+        deadline = time.monotonic() + CATCH_UP_TIMEOUT_MS / 1000
+        try:
+            header = self._header()
+            if header.rc or not is_true(parse(header.xml).get("have-quorum")):
+                return
+            written = self._ask(
+                lambda name: Write(request_id=name, operation="delete", xpath=_NO_ELEMENT), CATCH_UP_TIMEOUT_MS
+            )
+            wanted = written.version if isinstance(written, Written) and written.outcome == "committed" else None
+            while wanted and header.version and header.version < wanted and time.monotonic() < deadline:
+                time.sleep(CATCH_UP_PAUSE_S)
+                header = self._header()
+        except SourceError as error:
+            if error.code not in (Exit.NOT_CONNECTED, Exit.TIMEOUT):  # the command's own requests report those
+                raise
+
+    def _header(self) -> Answer:
+        """Return the <cib> element of this node's copy without its children, and the version."""
+        return self._answer(Query(request_id="", xpath="/cib", no_children=True), CATCH_UP_TIMEOUT_MS)
+
     def _read_shared_memory(self) -> bytes | None:
         """Return the whole CIB from shared memory, or None if the cib worker must be asked.
 
@@ -108,15 +142,17 @@ class LiveCib:
 
     def _query_worker(self, scope: str, xpath: str, no_children: bool, timeout_ms: int) -> str:
         user = os.environ.get("CIB_user", "")
-        answer = self._ask(
-            lambda name: Query(request_id=name, scope=scope, xpath=xpath, no_children=no_children, user=user),
-            timeout_ms,
-        )
-        if not isinstance(answer, Answer):
-            raise SourceError(Exit.PROTOCOL, f"the cib answered {type(answer).__name__} to a query")
+        query = Query(request_id="", scope=scope, xpath=xpath, no_children=no_children, user=user)
+        answer = self._answer(query, timeout_ms)
         if answer.rc:
             raise SourceError(answer.rc, answer.reason)
         return answer.xml
+
+    def _answer(self, query: Query, timeout_ms: int) -> Answer:
+        answer = self._ask(lambda name: replace(query, request_id=name), timeout_ms)
+        if not isinstance(answer, Answer):
+            raise SourceError(Exit.PROTOCOL, f"the cib answered {type(answer).__name__} to a query")
+        return answer
 
     def write(
         self, operation: Operation, *, scope: str = "", xpath: str = "", xml: str = "", allow_create: bool = False,
@@ -208,6 +244,13 @@ def open_cib(root: Root, program: str, timeout_ms: int | None = None, *, shadow:
     if path is None:
         return connect(root, program, timeout_ms)
     return CibFile(path, program)
+
+
+def catch_up(root: Root, program: str) -> None:
+    """Wait until this node's copy of the CIB is current, unless a file is read instead. See `LiveCib.catch_up`."""
+    with opened_cib(root, program) as source:
+        if isinstance(source, LiveCib):
+            source.catch_up()
 
 
 @contextlib.contextmanager

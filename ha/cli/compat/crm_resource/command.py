@@ -10,13 +10,14 @@ from collections.abc import Callable
 from contextlib import redirect_stdout
 
 from ha import __version__
-from ha.cli.compat.crm_resource.session import CommandError, Session
+from ha.cli.compat.crm_resource.session import PROGRAM, CommandError, Session
 from ha.cli.compat.tool_options import tool_main
 from ha.cli.option_syntax import Parser
 from ha.cli.render.people import echo
 from ha.cli.render.result import emit
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit, words
+from ha.client.source.cib import catch_up
 from ha.root import Root, RootError
 
 Handler = Callable[[Session], int | None]
@@ -250,6 +251,8 @@ def _run(options: argparse.Namespace) -> int:
             os.environ["CIB_file"] = options.xml_file
             os.environ.pop("CIB_shadow", None)
         session = Session(Root.choose(options.root), options)
+        if name in SILENT:
+            catch_up(session.root, PROGRAM)
         if options.output_as == "xml" and name not in IN_XML:
             from ha.cli.compat.crm_resource.in_xml import FORMS  # only XML output needs it
 
