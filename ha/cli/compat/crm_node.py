@@ -29,7 +29,7 @@ from ha.client.exit_codes import Exit
 from ha.client.source import cluster_layer
 from ha.client.source.cib import open_cib
 from ha.client.source.nodes import node_entries, query_elements
-from ha.client.source.workers import connected
+from ha.client.source.workers import connected, require_running_cluster
 from ha.crm.msg import Done, RemoveNode
 from ha.ipc.client import READ_ONLY_VARIABLE, NotConnected
 from ha.root import Root
@@ -185,6 +185,7 @@ def _removable(root: Root, given: str) -> str:
 
 
 def _remove(root: Root, node: str, force: bool) -> Result:
+    require_running_cluster("removing a node")
     if not force and sys.stdin.isatty():
         print(f"Remove node {node} with its history and attributes? [y/N] ", end="", file=sys.stderr, flush=True)
         if sys.stdin.readline().strip().lower() not in ("y", "yes"):

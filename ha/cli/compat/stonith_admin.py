@@ -33,7 +33,7 @@ from ha.client.source.cib import open_cib
 from ha.client.source.cluster_layer import is_corosync, node_ids
 from ha.client.source.durations import DurationError, parse_duration
 from ha.client.source.nodes import node_entries
-from ha.client.source.workers import ask
+from ha.client.source.workers import ask, require_running_cluster
 from ha.lib.environment.passing import passable_environment
 from ha.lib.escaping import printable, printable_lines
 from ha.lib.fence_packages import with_package
@@ -232,6 +232,7 @@ class _Command:
 
     def _fence(self, target: str, action: FenceAction) -> int:
         options = self.options
+        require_running_cluster("fencing")  # also if --tolerance would skip it
         if options.tolerance and self._was_done(target, action, options.tolerance):
             return Exit.OK
         deadline = time.monotonic() + options.timeout + max(0, options.delay)

@@ -9,7 +9,7 @@ from ha.cib.language.node_names import node_key
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.fence_state.reading import status as status
-from ha.client.source.workers import ASK_TIMEOUT_MS, ask, ask_while_responsive
+from ha.client.source.workers import ASK_TIMEOUT_MS, ask, ask_while_responsive, require_running_cluster
 from ha.root import Root
 from ha.stonith.msg import (
     ConfirmFenced,
@@ -38,6 +38,7 @@ def fence(
     `timeout_s` limits each attempt, so with several devices or nodes the call can take longer. It ends without a result
     only if stonithd dies (102) or hangs (124). A negative `delay_s` also turns off the delays of the devices.
     """
+    require_running_cluster("fencing")
     target, timeout_ms, delay_ms = node_key(node), int(timeout_s * 1000), max(0, int(delay_s * 1000))
 
     def request(number: str) -> FenceNode:
@@ -68,6 +69,7 @@ def _has_no_device(answer: Fenced) -> bool:
 
 def confirm(root: Root, node: str, *, timeout_ms: int = ASK_TIMEOUT_MS, program: str = "ha") -> None:
     """Tell the cluster that a node is powered off. If that is not true, its resources can run twice."""
+    require_running_cluster("confirming a fencing")
     answer = ask(
         root, "stonithd", Fenced, lambda number: ConfirmFenced(request_id=number, target=node_key(node)),
         timeout_ms=timeout_ms, program=program,
@@ -80,6 +82,8 @@ def history(
     root: Root, node: str = "", *, forget: bool = False, timeout_ms: int = ASK_TIMEOUT_MS, program: str = "ha"
 ) -> list[FenceEvent]:
     """Return the fencing history of a node, or of all nodes, oldest first. With `forget`, erase it on every node."""
+    if forget:
+        require_running_cluster("erasing the fencing history")
     kind = ForgetFenceHistory if forget else GetFenceHistory
     answer = ask(
         root, "stonithd", FenceHistory, lambda number: kind(request_id=number, target=node_key(node)),
@@ -90,6 +94,7 @@ def history(
 
 def drill(root: Root, device: str = "", *, timeout_s: float = FENCE_TIMEOUT_S) -> FencingStatus:
     """Test a device, or all, from every node that may use it, without switching anything. Return the new status."""
+    require_running_cluster("a test of fence devices")
     deadline = time.monotonic() + timeout_s
     begun = ask(root, "stonithd", DrillsBegun, lambda number: DrillDevices(request_id=number, device=device))
     if not begun.expected:

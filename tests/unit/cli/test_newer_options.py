@@ -90,6 +90,7 @@ def test_a_fencing_that_fails_after_its_timeout_has_timed_out(stored, monkeypatc
     def fence(*_, **__):
         raise ClientError(failure, "n2 was not fenced")
 
+    monkeypatch.delenv("CIB_file")
     monkeypatch.setattr(stonith_admin, "fence", fence)
     monkeypatch.setattr(stonith_admin, "time", SimpleNamespace(monotonic=iter((0, took_s)).__next__))
     call(stonith_admin, "--fence n2 --timeout 5 --delay 2", code=code)

@@ -180,11 +180,12 @@ def test_waiting_for_an_idle_cluster_survives_a_worker_crash(workers: Path) -> N
 
 @pytest.mark.usefixtures("isolated")
 def test_a_plan_does_not_change_the_running_cluster(workers: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    """`ha plan crm_node -R n2` would otherwise remove n2."""
+    """A planned command that ignores CIB_file would otherwise remove n2."""
     crm_node_at_work = "import sys; from ha.cli.compat.crm_node import main; sys.exit(main(sys.argv[1:]))"
     by_command(small_cib.cib(), [sys.executable, "-c", crm_node_at_work, "-n"])
+    without_file = ["env", "--unset=CIB_file", sys.executable]
     with pytest.raises(PlanError, match="exit code 102"):
-        by_command(small_cib.cib(), [sys.executable, "-c", crm_node_at_work, "-f", "-R", "n2"])
+        by_command(small_cib.cib(), [*without_file, "-c", crm_node_at_work, "-f", "-R", "n2"])
     assert "not available under 'ha plan'" in capfd.readouterr().err
 
 
