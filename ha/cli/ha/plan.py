@@ -46,11 +46,12 @@ FILE = click.Path(path_type=Path)
 @click.option("--cib", "xml", type=FILE, metavar="FILE", help="The change is in this edited copy of the CIB.")
 @click.option("--save", "save", type=FILE, metavar="FILE", help="Save the plan for 'ha apply'.")
 @click.option("--all", "everything", is_flag=True, help="List everything, probes and monitors too.")
+@click.option("--exit-code", is_flag=True, help="Exit with 1 if the change differs from the cluster's configuration.")
 @reading_verb
 @click.argument("command", nargs=-1, type=click.UNPROCESSED)
 def plan(
     root: Root, yaml: Path | None, merge: bool, edit: bool, xml: Path | None, save: Path | None, everything: bool,
-    as_json: bool, command: tuple[str, ...],
+    exit_code: bool, as_json: bool, command: tuple[str, ...],
 ) -> None:  # fmt: skip
     """Show a change and the actions that it would cause, in order. Nothing is changed.
 
@@ -95,11 +96,13 @@ def plan(
         shown |= {"failed_checks": assessment.failed_checks} if assessment.failed_checks else {}
         shown |= {"refusals": assessment.harms} if assessment.harms else {}
         terminal.print_json({"changed": not made.is_empty, **shown, "warnings": warnings})
-        return
-    show_plan(made, everything=everything)
-    if save is not None:
-        terminal.line()
-        terminal.line(f"To apply it, run: ha apply {save}")
+    else:
+        show_plan(made, everything=everything)
+        if save is not None:
+            terminal.line()
+            terminal.line(f"To apply it, run: ha apply {save}")
+    if exit_code and not made.is_empty:
+        raise SystemExit(Exit.ERROR)
 
 
 def _plan_of_form(
