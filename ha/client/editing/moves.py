@@ -83,6 +83,11 @@ def moves_and_bans(editor: Editor, name: str | None, node: str | None = None, *,
     return [id for id, each in found if _concerns(each, node) or (all_moves and id.startswith("cli-prefer-"))]
 
 
+def moves_to(editor: Editor, name: str, node: str) -> list[str]:
+    """Return the id of the resource's move to `node`, if it has one."""
+    return [identity for identity in moves_and_bans(editor, name, node) if identity.startswith("cli-prefer-")]
+
+
 def expired(editor: Editor, name: str | None, node: str | None = None, *, promoted: bool = False) -> list[str]:
     """Return the ids of the moves and bans whose lifetime has ended; with `promoted`, of that role only."""
     now_s = int(time.time())
