@@ -27,7 +27,7 @@ from ha.client.source import cluster_layer
 from ha.client.source.cluster_layer import current_view
 from ha.client.source.names import unknown_name
 from ha.client.source.pairs import Pairs
-from ha.client.source.workers import ASK_TIMEOUT_MS, ask
+from ha.client.source.workers import ASK_TIMEOUT_MS, ask, require_running_cluster
 from ha.config.validation.validator import validate_node_attribute
 from ha.crm.msg import AddNode, Done, RemoveNode
 from ha.pe.view import is_shown
@@ -159,6 +159,7 @@ def purge(root: Root, name: str, *, retried: Collection[int] = ()) -> None:
 
 def _change(root: Root, request: Callable[[str], AddNode | RemoveNode], retried: Collection[int] = ()) -> Done:
     """Return the DC's answer. Each change makes a new view, in which there is no DC for a moment: that is retried."""
+    require_running_cluster("adding or deleting a node")
     deadline = time.monotonic() + ASK_TIMEOUT_MS / 1000
     while True:
         done = ask(root, "crmd", Done, request)
