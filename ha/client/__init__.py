@@ -19,6 +19,7 @@ Changing the cluster:
     trial            starts and stops a disabled resource once, as a test
     node_states, resource_list      the most frequent verbs of `nodes` and `resources`, which need fewer modules
     proposals *      what the verbs share: propose, then commit
+    temporary_moves  removes the constraints of a move when the move has ended
     changes *        plans an edit, writes it, and waits for the outcome
     outages          refuses a change that would cause an outage that nobody asked for
     check_trial      tries the checks and the parameters that a plan changes, before it is written

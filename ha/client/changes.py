@@ -38,8 +38,8 @@ from ha.client.outages.assessing import assess
 from ha.client.plan import deletion, failed_starts, handover, patches
 from ha.client.plan.changed_checks import changed_checks
 from ha.client.plan.current import PROGRAM as PROGRAM
+from ha.client.plan.current import cib_to_change, parsed_cib
 from ha.client.plan.current import current_cib as current_cib
-from ha.client.plan.current import parsed_cib
 from ha.client.plan.differences import differences
 from ha.client.plan.due_work import with_due_steps
 from ha.client.plan.model import Plan, PlanError, Preparation
@@ -100,7 +100,7 @@ def plan_edit(root: Root, edit: Edit, *, cib: Element | None = None) -> Plan:
 
     `cib` is an earlier result of `current_cib` to plan against.
     """
-    before = current_cib(root) if cib is None else cib
+    before = cib_to_change(root) if cib is None else cib
     after = copy.deepcopy(before)
     edit(after)
     return _plan_to(root, before, after)

@@ -32,6 +32,7 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.outages.assessing import assess
 from ha.client.plan import failed_starts, handover, model
+from ha.client.plan.current import cib_to_change
 from ha.client.plan.model import Difference, Plan, SecretSource
 from ha.client.plan.sole_copies import doubtful_marks, keep_marks
 from ha.client.secrets import stored as stored_secrets
@@ -210,7 +211,7 @@ def plan_form(root: Root, form: Form, *, for_writing: bool = False, nodes: Seque
     The plan of a remote form may only be shown, unless it is made `for_writing`. `nodes` names cluster nodes that are
     yet to be added.
     """
-    cib = changes.current_cib(root)
+    cib = cib_to_change(root)
     base = handover.without_overrides(cib) if "resources" in form.sections else cib
     compiled = compile_form(root, form, base, nodes=nodes, offline=not changes.is_live(), for_writing=for_writing)
     warnings = list(compiled.warnings)

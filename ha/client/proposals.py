@@ -31,11 +31,13 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.outages.assessing import assess
 from ha.client.outages.model import Assessment
+from ha.client.plan.current import cib_to_change
 from ha.client.plan.deviations import placements as placements_of
 from ha.client.plan.due_work import with_due_steps
 from ha.client.plan.model import Plan
 from ha.client.plan.outcome import Progress
 from ha.client.source.cib import open_cib
+from ha.client.temporary_moves import TemporaryMove, ended_afterwards
 from ha.config.name_lists import listed
 from ha.config.validation.finding import Finding
 from ha.lib.errors import Error
@@ -76,6 +78,8 @@ class Proposal(Struct, frozen=True, dict=True):
     warnings: tuple[str, ...] = ()
     goals: tuple[Goal, ...] = ()
     transient: tuple[TransientValue, ...] = ()
+    move: TemporaryMove | None = None
+    """A move whose constraints `commit` removes after it has waited."""
 
     @property
     def is_empty(self) -> bool:
@@ -131,7 +135,7 @@ class Proposer:
 
     def __init__(self, root: Root) -> None:
         self.root = root
-        self.before = changes.current_cib(root)
+        self.before = cib_to_change(root)
         self._draft = Draft(self.before)
         self.editor = Editor(self._draft)
 
@@ -227,11 +231,12 @@ def commit(
             set_transient(root, value.node, value.name, value.value)
         else:
             write_into_status(open_cib(root, changes.PROGRAM), value)
-    if action is not None:
-        action()
-    if not wait:
-        return Result(plan=replanned)
-    outcome = changes.wait(root, proposal.plan, timeout_s=timeout_s, on_progress=on_progress)
+    with ended_afterwards(root, proposal.move if wait else None, timeout_s) as kept:
+        if action is not None:
+            action()
+        if not wait:
+            return Result(plan=replanned)
+        outcome = changes.wait(root, proposal.plan, timeout_s=timeout_s, on_progress=on_progress)
     cluster = read_cluster(root)
     after = placements_of(cluster)
     placements = [Placement(name, former.get(name, ()), after.get(name, ())) for name in {**former, **after}]
@@ -243,7 +248,7 @@ def commit(
     failures |= {str(error): error.remedy for error in blocked.values() if failures}
     changed = tuple(each for each in placements if each.before != each.after and each.resource not in blocked)
     remedies = tuple(filter(None, failures.values()))
-    return Result(changed, tuple(failures), outcome.stopped, outcome.notes, replanned, remedies)
+    return Result(changed, tuple(failures), outcome.stopped, (*kept, *outcome.notes), replanned, remedies)
 
 
 def readable_configuration(cib: Element) -> Element:
