@@ -1,6 +1,4 @@
 # One site of a multi-site cluster. The other site differs only in the address.
-options:
-  enforce-ticket-expiry: true
 defaults:
   resource: {resource-stickiness: 100}
 resources:

@@ -13,6 +13,7 @@ from collections.abc import Mapping
 from ha.cib.language import meta_attributes
 from ha.cib.language.meta_attribute import Topic
 from ha.cib.language.meta_attributes import Table, about
+from ha.cib.language.tickets import FORMER_EXPIRY_OPTION
 
 
 def _reasons(table: Table) -> Mapping[str, str]:
@@ -49,6 +50,9 @@ ONLY_FOR_GUESTS = frozenset(about(Topic.GUEST)) - {"remote-node"}
 """Meta attributes that have no effect without `remote-node`."""
 ONLY_FOR_FENCE_DEVICES = frozenset(about(Topic.FENCE_DEVICE)) - {"provides"}
 """Meta attributes that have no effect on any other resource, or among the resource defaults."""
+
+FORMER_OPTIONS: Mapping[str, str] = {FORMER_EXPIRY_OPTION: "a ticket always ends at its expiry"}
+"""Cluster options that an earlier release had, and that stored configurations may still set."""
 
 OPTIONS_OF_AGENTS = ("*_REPL_INFO", "*_globalPullState", "hana_*")
 """Patterns of the names under which agents keep their state among the cluster options."""

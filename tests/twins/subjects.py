@@ -40,7 +40,7 @@ _WITHOUT_SCENARIO = {
     "an extension that Pacemaker lacks": (
         *(row.name for row in ALL_META if row.loss is not None), *about(Topic.CHECK, Topic.PREFLIGHT),
         "kill-if-stop-fails", "on-fail-when-enabled", "trial",
-        "enforce-ticket-expiry", "fence-absent-peer", "fencing-disarmed-until", "fencing-drill-interval",
+        "fence-absent-peer", "fencing-disarmed-until", "fencing-drill-interval",
         "fencing-mass-hold", "fencing-mass-limit", "takeover-grace", "resource-drill-interval",
     ),
     "newer than the Pacemaker 2.1.5 that records the outcomes": ("fence-remote-without-quorum", "node-pending-timeout"),

@@ -95,8 +95,6 @@ class ClusterOptions(OptionValues):
         "One failed start bans the node")
     placement_strategy = Option("placement-strategy", SCHEDULER, _PLACEMENT, "default",
         "How utilization affects placement")
-    enforce_ticket_expiry = Option("enforce-ticket-expiry", SCHEDULER, BOOLEAN, "false",
-        "A ticket counts as lost from the time in its expires attribute, even if booth has not revoked it")
     remove_after_stop = Option("remove-after-stop", SCHEDULER, BOOLEAN, "false",
         "Forget a resource that was stopped", has_effect=False)
 

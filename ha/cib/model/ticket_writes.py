@@ -18,7 +18,8 @@ from lxml import etree
 from msgspec.structs import replace
 
 from ha.cib.language.parse import parse
-from ha.cib.language.tickets import STAMPS, is_ticket, visible_state
+from ha.cib.language.tickets import EXPIRY_STAMP, STAMPS, binding_expiry, is_ticket, visible_state
+from ha.cib.language.values import integer
 from ha.cib.model.edit import Transaction
 from ha.cib.model.operations import set_version
 from ha.cib.model.tickets import State, States, is_withdrawn, stamp_of, states_in, store_states
@@ -46,7 +47,7 @@ class TicketWrite:
         return any(self._written.values())
 
     def add_stamps(self, transaction: Transaction) -> None:
-        """Stamp the switches that the applied write has set. All other stamps stay, whatever the write did to them."""
+        """Stamp the switches and the expiry that the write has set. Other stamps stay, whatever it did to them."""
         states, named = states_in(transaction.document.root), self._named()
         for name in filter(is_ticket, states):
             self._written[name] = self._switches_set(name, states[name], named.get(name, {}))
@@ -83,7 +84,20 @@ class TicketWrite:
                 stamped[attribute] = str(max(self._unix_ms, stamp_of(before, switch) + 1))
             elif attribute in before:
                 stamped[attribute] = before[attribute]
-        return stamped
+        return stamped | self._expiry_stamp(before, state)
+
+    def _expiry_stamp(self, before: State, state: State) -> State:
+        """Return the stamp for the `expires` of a state, if it has one.
+
+        A renewal keeps the stamp. If it arrives after its own expiry, it must not make the ticket last for ever.
+        """
+        expires_s, earlier_s = integer(state.get("expires")), binding_expiry(before)
+        if expires_s is None:
+            return {}
+        is_renewal = earlier_s is not None and expires_s > earlier_s
+        if is_renewal or state["expires"] == before.get("expires"):
+            return {EXPIRY_STAMP: before[EXPIRY_STAMP]} if EXPIRY_STAMP in before else {}
+        return {EXPIRY_STAMP: str(self._unix_ms)}
 
     def concerned(self, transaction: Transaction) -> set[str]:
         """Return the tickets that the applied write has named or changed."""

@@ -4,6 +4,7 @@
 The cib keeps two kinds of record there, which tools do not show:
 
 * A *stamp* orders the writes of `granted`, or of `standby`, that different partitions have made (`ticket_writes`).
+  Another shows whether `expires` lay in the future when it was written.
 * A state that is *set aside* was read from disk after a boot, and is not in effect (`ticket_merge`).
 """
 
@@ -13,7 +14,7 @@ from typing import TypeAlias
 
 from lxml import etree
 
-from ha.cib.language.tickets import STAMPS
+from ha.cib.language.tickets import STAMPS, is_stamp
 from ha.cib.language.values import is_true
 from ha.cib.language.web_tokens import is_token
 from ha.cib.model.document import attributes_of
@@ -23,8 +24,6 @@ State: TypeAlias = dict[str, str]
 """The attributes of a `ticket_state`, without its id."""
 States: TypeAlias = dict[str, State]
 """The states by id."""
-
-MAX_STAMP_DIGITS = 18
 
 
 def is_granted(state: State) -> bool:
@@ -39,7 +38,7 @@ def is_withdrawn(state: State, switch: str) -> bool:
 def stamp_of(state: State, switch: str) -> int:
     """Return the stamp of the last write of `switch`, or 0 if there is none, as after a write by release 0.2.0."""
     text = state.get(STAMPS[switch], "")
-    return int(text) if text.isascii() and text.isdigit() and len(text) <= MAX_STAMP_DIGITS else 0
+    return int(text) if is_stamp(text) else 0
 
 
 def states_in(parent: etree._Element, path: str = "status/tickets/ticket_state") -> States:

@@ -26,8 +26,6 @@ OUR_OPTIONS: Mapping[Option[Any], str] = {
     ClusterOptions.takeover_grace_ms: "without fencing, Pacemaker recovers at once and risks split brain: configure "
     "fencing",
     ClusterOptions.fencing_mass_limit: "Pacemaker does not limit how many nodes it fences at once",
-    ClusterOptions.enforce_ticket_expiry: "Pacemaker keeps an expired ticket, so a dead boothd can cause split brain "
-    "between sites",
     ClusterOptions.fence_absent_peer: "",
     ClusterOptions.fencing_mass_hold_ms: "",
     ClusterOptions.fencing_drill_interval_ms: "",

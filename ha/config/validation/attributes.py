@@ -29,7 +29,7 @@ from ha.config.days import duration_remedy
 from ha.config.spelling import VERY_SIMILAR, nearest
 from ha.config.validation.finding import Finding, Kind, Severity
 from ha.config.validation.tree import RESOURCE_TAGS, Pair, Tree, label
-from ha.config.without_effect import OPTIONS_OF_AGENTS
+from ha.config.without_effect import FORMER_OPTIONS, OPTIONS_OF_AGENTS
 from ha.lrm.model.limits import LimitError, read_limits
 from ha.pe.model.operation_rules import TRIAL
 
@@ -53,6 +53,8 @@ def option_findings(tree: Tree) -> Iterator[Finding]:
     for section in tree.configuration.findall("crm_config"):
         for pair in tree.pairs(section, "cluster_property_set"):
             if pair.name in KNOWN_NAMES or is_acceptance(pair.name) or tree.is_used_elsewhere(pair):
+                continue
+            if pair.name in FORMER_OPTIONS:
                 continue
             if not any(fnmatchcase(pair.name, pattern) for pattern in OPTIONS_OF_AGENTS):
                 text = f"unknown cluster option {pair.name!r}"

@@ -53,9 +53,11 @@ def _options(tree: Tree) -> Iterator[Finding]:
         overridden = {pair.get("id"): winner for pair, winner in overridden_options(section).items()}
         for pair in tree.pairs(section, SET_TAG):
             text = f"cluster option {pair.name} has no effect"
-            if pair.name not in BY_NAME:
+            if pair.name in lists.FORMER_OPTIONS:
+                text += f": {lists.FORMER_OPTIONS[pair.name]}. Remove it when all nodes are upgraded"
+            elif pair.name not in BY_NAME:
                 continue
-            if not BY_NAME[pair.name].has_effect:
+            elif not BY_NAME[pair.name].has_effect:
                 text += ": it is accepted only for compatibility with Pacemaker"
                 if BY_NAME[pair.name].default.endswith("%") and not _PERCENTAGE.fullmatch(pair.value):
                     text += f", where {pair.value!r} would be invalid: expected a percentage such as 80%"

@@ -260,7 +260,7 @@ def is_separable(cluster: Cluster) -> bool:
         cluster.have_remote_nodes
         or cluster.unfencing
         or cluster.shutdown_lock
-        or (cluster.options.enforce_ticket_expiry and bool(cluster.tickets))  # time alone changes their state
+        or any(ticket.expires is not None for ticket in cluster.tickets.values())  # time alone can end it
         or cluster.placement_strategy != "default"
         or has_unsteady_link(cluster)
         or any(node.pending or node.score > 0 for node in cluster.nodes)

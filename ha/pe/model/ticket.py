@@ -21,5 +21,5 @@ class Ticket:
 
     @property
     def has_lapsed(self) -> bool:
-        """True if the CIB has the ticket as granted, but enforce-ticket-expiry has made it lost."""
+        """True if the CIB has the ticket as granted, but it has ended at its expiry."""
         return self.expires is not None and not self.granted

@@ -27,6 +27,7 @@ IN_THE_LAB = {
     "192.0.2.50": ADDRESSES["A"], "198.51.100.50": ADDRESSES["B"], "203.0.113.4": "10.77.0.4",
     "expire = 600": "expire = 20", "acquire-after = 120": "acquire-after = 6", "timeout = 5": "timeout = 1",
 }  # fmt: skip
+MANUAL_TICKET = 'ticket = "by-hand"\n    mode = manual\n    expire = 20\n    timeout = 1\n    retries = 5\n'
 
 
 def example(name, replacements):
@@ -57,7 +58,7 @@ class Site(Ours):
         changes = {
             "192.0.2.50": self.address,
             "Dummy": "ocf:lab:probe",
-            "options:": "options:\n  stonith-enabled: false",
+            "defaults:": "options:\n  stonith-enabled: false\ndefaults:",
         }
         self.hosts[0].write("/root/site.yaml", example("booth-site.yaml", changes))
         self.run("ha apply --yes /root/site.yaml")
@@ -83,7 +84,7 @@ def sites():
     with Lab(4) as lab:
         a, b = Site(lab, ADDRESSES["A"], ["n1", "n2"]), Site(lab, ADDRESSES["B"], ["n3"])
         for host in lab:
-            host.write("/etc/booth/booth.conf", example("booth.conf", IN_THE_LAB))
+            host.write("/etc/booth/booth.conf", example("booth.conf", IN_THE_LAB) + MANUAL_TICKET)
             host.write("/etc/booth/authkey", "a key for the lab's booth\n", 0o600)
         lab["n4"].spawn(["boothd", "daemon", "-S"], log="/var/log/boothd.log")
         for site in (a, b):
@@ -133,13 +134,19 @@ def test_the_service_never_runs_at_both_sites(sites):
     assert "ticket main expired at" in b.run("ha status", check=False).stdout
 
 
-def test_without_the_option_a_dead_boothd_causes_split_brain_and_the_status_reports_it(sites):
+def test_a_manual_ticket_outlasts_boothd(sites):
     a, b = sites
-    a.run("ha option set enforce-ticket-expiry=false")
+    ticket = "{ticket: by-hand, resource: other, loss-policy: stop}"
+    other = f"resources:\n  other: {{agent: 'ocf:lab:probe'}}\nconstraints:\n  - ticket: {ticket}\n"
+    a.hosts[0].write("/root/other.yaml", other)
+    a.run("ha apply --merge --yes /root/other.yaml")
+    a.booth_host().run("booth grant by-hand")
+    wait_until(lambda: a.lab.running("other"), TIMEOUT_S, what="the manual ticket starts its resource")
     a.kill_boothd_for_good()
-    wait_until(b.runs_service, TIMEOUT_S, what="site B takes over")
-    assert a.runs_service()
-    assert "may run at another site too" in a.run("ha status", check=False).stdout
+    wait_until(b.runs_service, TIMEOUT_S, what="site B takes the other ticket")
+    assert not a.runs_service() and a.lab.running("other")
+    print(a.run("cibadmin --query --xpath //tickets", check=False).stdout, now())
+    assert "by-hand" not in a.run("ha status", check=False).stdout
 
 
 def test_moving_boothd_within_its_site_keeps_the_service_running(sites):

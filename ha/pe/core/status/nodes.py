@@ -3,9 +3,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from ha.cib.language.element import Element, attribute_values, children
 from ha.cib.language.scores import MINUS_INFINITY
-from ha.cib.language.tickets import is_ticket, visible_state
+from ha.cib.language.tickets import EXPIRY_STAMP, FORMER_EXPIRY_OPTION, binding_expiry, is_ticket, visible_state
 from ha.cib.language.values import boolean, integer, is_true, ms_to_s
 from ha.pe.core.actions.fencing import fence_node
 from ha.pe.core.actions.operations import set_next_role, stop_action
@@ -52,16 +54,28 @@ def _read_ticket(cluster: Cluster, element: Element) -> None:
     if not id or not is_ticket(id):
         return
     ticket = cluster.tickets.setdefault(id, Ticket(id))
-    ticket.state.update(visible_state(attribute_values(element)))
+    attributes = attribute_values(element)
+    ticket.state.update(visible_state(attributes))
     ticket.granted = is_true(ticket.state.get("granted"))
     ticket.standby = is_true(ticket.state.get("standby"))
     last = integer(ticket.state.get("last-granted"))
     if last is not None:
         ticket.last_granted = last
     ticket.expires = integer(ticket.state.get("expires")) if ticket.granted else None
-    if ticket.expires is not None and cluster.options.enforce_ticket_expiry:
+    if ticket.expires is not None and _ends_at_expiry(cluster, attributes):
         ticket.granted = cluster.now < ticket.expires
         cluster.recheck_at(ticket.expires)
+
+
+def _ends_at_expiry(cluster: Cluster, attributes: Mapping[str, str]) -> bool:
+    """Return True if a ticket is lost from the time in its `expires`. An extension.
+
+    An expiry that release 0.5.0 has stored keeps the meaning that it had there, so that an upgrade neither ends a
+    ticket nor revives one.
+    """
+    if EXPIRY_STAMP in attributes:
+        return binding_expiry(attributes) is not None
+    return is_true(cluster.options.others().get(FORMER_EXPIRY_OPTION))
 
 
 # Node states -------------------------------------------------------------------------------------------------------
