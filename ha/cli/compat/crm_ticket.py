@@ -14,7 +14,7 @@ from collections.abc import Sequence
 
 from lxml import etree
 
-from ha.cib.language.tickets import STAMPS, is_ticket, visible_state
+from ha.cib.language.tickets import ALL_STAMPS, is_ticket, visible_state
 from ha.cib.language.values import is_true
 from ha.cib.language.xml_text import quoteattr
 from ha.cib.model.tickets import states_in
@@ -208,7 +208,7 @@ def query_xml(root: etree._Element, options: argparse.Namespace) -> Result:
     found = root.find(path)
     if found is None:
         raise ClientError(Exit.NO_SUCH_OBJECT, "the CIB has no state for this ticket")
-    etree.strip_attributes(found, *STAMPS.values())  # booth would load them as the site's attributes
+    etree.strip_attributes(found, *ALL_STAMPS)  # booth would load them as the site's attributes
     stored = {name: visible_state(state) for name, state in states_in(root).items() if is_ticket(name)}
     selected = {name: state for name, state in stored.items() if _is_selected(name, options)}
     return Result(_titled("State XML:", found), [ticket_xml.stored_states(selected)])
