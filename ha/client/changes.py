@@ -66,6 +66,8 @@ DEFAULT_TIMEOUT_S = 1200.0
 WRITE_TIMEOUT_S = 30.0
 """How long a write is retried if it conflicts only with changes of the status section."""
 PROGRESS_EVERY_S = 0.2
+SECOND_LOOK_S = 1.0
+"""How long an idle cluster gets to begin a planned start that no failure has prevented."""
 CONDITIONAL_WRITES = 3
 """How often a write may lose against others before it no longer requires an unchanged configuration."""
 LOOK_EVERY_S = STALLED_AFTER_S + 0.5
@@ -424,6 +426,7 @@ def wait(
     if not is_live():
         return Outcome()
     began = next_report = time.monotonic()
+    wanted = tuple(wanted)
 
     def report() -> None:
         nonlocal next_report
@@ -431,8 +434,28 @@ def wait(
             on_progress(progress_of(plan, current_cib(root)))
             next_report = now + max(PROGRESS_EVERY_S, 10 * (time.monotonic() - now))  # a large CIB is slow to read
 
+    def outcome_when_idle() -> tuple[Outcome, bytes]:
+        _require_idle(root, plan, began, timeout_s, report)
+        seconds, cib = time.monotonic() - began, read_cib(root, PROGRAM)
+        with paused_collector():
+            cluster = view_of(cib, int(time.time()))
+            return _as_far_as_visible(outcome_of(plan, cluster, seconds, wanted), hidden_resources(root, cluster)), cib
+
+    outcome, cib = outcome_when_idle()
+    has_time = time.monotonic() + 2 * SECOND_LOOK_S < began + timeout_s
+    if has_time and any(each.is_unexplained for each in outcome.failures):
+        # The DC seems idle between clearing a fail count and seeing that in its CIB, as after a corrected parameter.
+        time.sleep(SECOND_LOOK_S)
+        outcome, cib = outcome_when_idle()
+    if on_progress is not None:
+        on_progress(progress_of(plan, parsed_cib(cib)))
+    return outcome
+
+
+def _require_idle(root: Root, plan: Plan, began: float, timeout_s: float, while_busy: Callable[[], None]) -> None:
+    """Wait until the cluster is idle, and fail if it stalls or the time is over."""
     try:
-        is_idle = _await_idle(root, began + timeout_s, report)
+        is_idle = _await_idle(root, began + timeout_s, while_busy)
     except Stalled as stalled:
         failures = outcome_of(plan, view_of(read_cib(root, PROGRAM), int(time.time())), 0).failures
         error = Stalled(stalled.code, "\n".join([*(each.text for each in failures), str(stalled)]))
@@ -440,13 +463,6 @@ def wait(
     if not is_idle:
         text = f"the change is written, but the cluster was still busy after {timeout_s:g} s"
         raise PlanError(Exit.TIMEOUT, text, "see 'ha status'")
-    seconds = time.monotonic() - began
-    cib = read_cib(root, PROGRAM)
-    if on_progress is not None:
-        on_progress(progress_of(plan, parsed_cib(cib)))
-    with paused_collector():
-        cluster = view_of(cib, int(time.time()))
-        return _as_far_as_visible(outcome_of(plan, cluster, seconds, wanted), hidden_resources(root, cluster))
 
 
 def hidden_resources(root: Root, cluster: Cluster) -> frozenset[str]:

@@ -117,7 +117,7 @@ class Result(Struct, frozen=True):
     """What the cluster did until it was idle. Empty if nobody waited, or the CIB is a file."""
 
     placements: tuple[Placement, ...] = ()
-    """Only of the resources whose nodes changed."""
+    """Only of the resources whose nodes changed, and not of one that has failed and may still be active."""
     failures: tuple[str, ...] = ()
     """One sentence for each failed operation or missed goal. The change itself stays in the configuration."""
     stopped: tuple[str, ...] = ()
@@ -246,7 +246,8 @@ def commit(
     failures = failures or {str(miss): miss.remedy for miss in misses}
     blocked = fence_guard.blocked(each for each in view.primitives(cluster.resources) if not former.get(each.xml_id))
     failures |= {str(error): error.remedy for error in blocked.values() if failures}
-    changed = tuple(each for each in placements if each.before != each.after and each.resource not in blocked)
+    in_doubt = {each.xml_id for each in view.primitives(cluster.resources) if each.active and each.failed}
+    changed = tuple(each for each in placements if each.before != each.after and each.resource not in in_doubt)
     remedies = tuple(filter(None, failures.values()))
     return Result(changed, tuple(failures), outcome.stopped, (*kept, *outcome.notes), replanned, remedies)
 

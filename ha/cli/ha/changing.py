@@ -12,6 +12,7 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 import click
 
 from ha.cli.ha.conventions import Mode, warn_if_given
+from ha.cli.ha.failure import Failures
 from ha.cli.render import json_answer, terminal
 from ha.cli.render import plan as plan_text
 from ha.cli.render.change_fields import record_plan, record_result, record_written
@@ -202,7 +203,7 @@ def show_result(result: Result, *, has_waited: bool = True) -> None:
         terminal.warn(f"not running: {names}; for the reason, run: ha explain {result.stopped[0]}")
     terminal.warn(*result.notes[:MAX_LISTED])
     if result.failures:
-        raise ClientError(Exit.ERROR, "\n".join(result.failures)).quoting(result.remedies)
+        raise Failures(result.failures).quoting(result.remedies)
 
 
 def _what_happened(placement: Placement) -> Styled:

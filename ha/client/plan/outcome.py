@@ -35,6 +35,8 @@ class Failure(msgspec.Struct, frozen=True):
     """A sentence that names the resource."""
     remedy: str = ""
     """The advice with which `text` ends, if any."""
+    is_unexplained: bool = False
+    """The resource does not run, although none of its operations has failed since the plan."""
 
 
 class Outcome(msgspec.Struct, frozen=True):
@@ -108,7 +110,7 @@ def outcome_of(plan: Plan, cluster: Cluster, seconds: float, wanted: Iterable[st
             failures.append(Failure(name, f"{name} is deleted but still runs on {', '.join(nodes)}"))
         elif not nodes and name in expected:
             remedy = f"for the reason, run: ha explain {name}"
-            failures.append(Failure(name, f"{name} is not running; {remedy}", remedy))
+            failures.append(Failure(name, f"{name} is not running; {remedy}", remedy, is_unexplained=True))
         elif not nodes and name in edited and not known[0].removed and not view.disabled(known[0]):
             stopped.append(name)
     found = deviations(plan, cluster, {failure.resource for failure in failures})
