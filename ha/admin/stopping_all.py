@@ -18,6 +18,8 @@ from ha.client.editing.editor import Editor
 from ha.client.editing.transient import set_transient
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.outages.model import Harm
+from ha.client.plan.model import Plan
 from ha.client.plan.outcome import Progress
 from ha.client.proposals import Goal, Proposal, Proposer, Result, TransientValue, commit, read_cluster
 from ha.client.source.cib import connect
@@ -36,13 +38,20 @@ EXIT_TIMEOUT_S = 15
 
 
 def propose_emptying(root: Root, *, everywhere: bool) -> Proposal:
-    """Return the plan for the resources when this node, or every node, stops."""
+    """Return the plan for the resources when this node, or every node, is in standby."""
     require_running_cluster("stopping the cluster")
     proposer = Proposer(root)
     members = [each.name for each in proposer.editor.cluster.nodes if is_there(each) and not each.is_remote_kind]
     names = members if everywhere else [root.node_name()]
     transient = [TransientValue(name, "standby", "on") for name in names]
     return proposer.propose(*(Goal("stopped", node=name) for name in names), transient=transient)
+
+
+def plan_stop(root: Root, harms: Collection[Harm], *, everywhere: bool) -> Plan:
+    """Return the plan for the stop of this node, or of all. If this node takes quorum with it, all resources stop."""
+    ends_quorum = any(each.code == "quorum-lost" for each in harms)
+    stops_all = everywhere or (ends_quorum and read_cluster(root).no_quorum_policy != "freeze")
+    return propose_emptying(root, everywhere=stops_all).plan
 
 
 def is_rest_of_interrupted_stop(root: Root) -> bool:

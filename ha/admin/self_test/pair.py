@@ -126,7 +126,7 @@ class Pair:
         """Remove the test's cluster from a machine, and give it back its former settings."""
         backups: tuple[str, ...] = ()
         if _is_of_the_test(node_requests.peers_of(self._shell).ask(node, node_requests.Survey(node), Machine)):
-            output = self.ha("cluster", "destroy", "--yes", "--output-as", "json", node=node)
+            output = self.ha("cluster", "destroy", "--yes", "--force", "--output-as", "json", node=node)
             with ClientError.wrapping(msgspec.MsgspecError, Exit.PROTOCOL, f"invalid answer from {node}: "):
                 backups = msgspec.json.decode(output[output.rfind(b"\n{") + 1 :], type=_Destroyed).backups
         self._peers.ask(node, Restore(tuple(each.partition(":")[2] for each in backups)), object)

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import click
 
+from ha.admin import lifecycle
 from ha.admin.backup import archive, destroying, restoring, saving
 from ha.admin.backup.node import Node
 from ha.admin.kit.lock import ClusterLock, cluster_lock, run_in_turn
@@ -15,9 +16,9 @@ from ha.admin.kit.progress import unfinished
 from ha.admin.kit.server import require_root
 from ha.admin.kit.shell import Shell, playground_folder
 from ha.admin.services import Services
-from ha.cli.ha.changing import ask_to_go_ahead, carry_out, show_plan
+from ha.cli.ha.changing import ask_to_go_ahead, carry_out, check_outage, show_plan
 from ha.cli.ha.command_line import UsageError
-from ha.cli.ha.conventions import DEFAULT_TIMEOUT, Duration, Mode, examples, root_option, warn_if_given
+from ha.cli.ha.conventions import DEFAULT_TIMEOUT, Duration, Mode, examples, force_option, root_option, warn_if_given
 from ha.cli.ha.node_shell import open_shell
 from ha.cli.render import json_answer, terminal
 from ha.client.errors import ClientError
@@ -26,6 +27,7 @@ from ha.client.rehearsal.stop_resets import resets_by_stop
 from ha.client.source.restore_maintenance import CONFIRM
 from ha.client.source.workers import require_running_cluster
 from ha.playground import layout
+from ha.rmd.io.mode import haresources_mode
 from ha.root import Root
 
 _dry_run = click.option("--dry-run", is_flag=True, help="Check the nodes, and change nothing.")
@@ -137,9 +139,10 @@ def _agrees_to_plan(root: Root) -> bool:
 @click.option("--all", "everywhere", is_flag=True, help="On every node, the others by ssh (or HA_SSH).")
 @click.option("--yes", "-y", is_flag=True, help="Do not ask.")
 @_dry_run
+@force_option
 @_timeout
 @root_option
-def destroy(everywhere: bool, yes: bool, dry_run: bool, timeout: float, root: Root) -> None:
+def destroy(everywhere: bool, yes: bool, dry_run: bool, force: bool, timeout: float, root: Root) -> None:
     """Remove the cluster from this node, or from all.
 
     The command stops the node, saves a backup in /var/backups/heartbeat, and removes the configuration, keys, secrets
@@ -160,6 +163,8 @@ def destroy(everywhere: bool, yes: bool, dry_run: bool, timeout: float, root: Ro
             return
         if warning := resets_by_stop(root, None if everywhere else [shell.own]).warning:
             terminal.warn(warning)
+        if not everywhere and lifecycle.is_running(root) and not haresources_mode(root):
+            check_outage(root, Mode(dry_run, True, timeout, force), absent=[shell.own])
         if dry_run:
             terminal.line(f"The cluster would be stopped on {names}, saved in {folder}, and removed.")
             return

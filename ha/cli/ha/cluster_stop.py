@@ -6,7 +6,7 @@ from __future__ import annotations
 import click
 
 from ha.admin import lifecycle, stopping_all
-from ha.cli.ha.changing import show_actions, show_result, waiting
+from ha.cli.ha.changing import check_outage, show_actions, show_result, waiting
 from ha.cli.ha.conventions import Mode, change_options, examples, root_option
 from ha.cli.ha.lifecycle import machines_of
 from ha.cli.render import terminal
@@ -28,8 +28,9 @@ from ha.root import Root
 def stop(everywhere: bool, mode: Mode, root: Root) -> None:
     """Stop the cluster on this node, or on all.
 
-    This node's resources move to the other nodes first. With --all, every resource stops where it is, and then the
-    nodes stop; --no-wait still waits for all but this node. Unmanaged resources keep running.
+    This node's resources move to the other nodes first. The command refuses if a service would stay down without
+    the node or its vote. With --all, every resource stops where it is, and then the nodes stop; --no-wait still waits
+    for all but this node. Unmanaged resources keep running.
     """
     require_running_cluster("ha cluster stop")
     own = root.node_name()
@@ -46,10 +47,12 @@ def stop(everywhere: bool, mode: Mode, root: Root) -> None:
         terminal.warn(warning)
     if warning := resets_by_stop(root, None if everywhere else [own]).warning:
         terminal.warn(warning)
+    harms = check_outage(root, mode, absent=[own]).harms if has_crm and not everywhere else ()
     if mode.dry_run:
-        terminal.line(f"The cluster would be stopped on {'all nodes' if everywhere else own}.")
+        subject = "With --force, the cluster" if harms and not mode.force else "The cluster"
+        terminal.line(f"{subject} would be stopped on {'all nodes' if everywhere else own}.")
         if has_crm:
-            plan = stopping_all.propose_emptying(root, everywhere=everywhere).plan
+            plan = stopping_all.plan_stop(root, harms, everywhere=everywhere)
             record_plan(plan)
             show_actions(plan)
         return

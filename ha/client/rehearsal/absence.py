@@ -13,16 +13,13 @@ from ha.cib.language.node_names import is_same_node, node_key
 from ha.cib.language.values import is_true
 from ha.client.forecast.baseline import Baseline, fencer_of
 from ha.client.forecast.convergence import Converged, Simulator, outcomes_of, unreachable_after
-from ha.client.forecast.outcomes import instances_by_id, reasons_of
 from ha.client.forecast.quorum import Survivors
-from ha.client.rehearsal.model import Outcome
+from ha.client.outages.services import Change
 from ha.client.source.arbiter import Arbiter
 from ha.config.name_lists import listed
 from ha.lrm.model.queue import STARTS
-from ha.pe.explain.recorded_run import judge
 from ha.pe.simulate.edited_cib import EditedCib
-
-MAX_EXPLAINED = 10
+from ha.pe.view import view_of
 
 Starts = frozenset[tuple[str, str]]
 """Primitives, each with the `node_key` of a node on which the cluster would start it."""
@@ -59,13 +56,19 @@ def rehearse_absence(baseline: Baseline, node: str) -> Absence:
             return Absence([f"quorum would be lost, with {survivors.votes_left}{because}"])
     absent = {node, *(guest for guest, host in baseline.guest_hosts.items() if host == node)}
     outcomes = outcomes_of(baseline.resources, end, absent, 0)
-    down = [each for each in outcomes if each.is_problem]
     unknown = [each.resource for each in outcomes if each.result == "unknown" and each.resource in end.unscored]
-    obstacles = _explained(down, cib, baseline.now_s, absent) if down else unreachable_after(outcomes, end)
+    obstacles = _left_down(baseline, node) or unreachable_after(outcomes, end)
     promoted = (each for each in outcomes if each.result == "promoted")
     moves = [(each.resource, to) for each in promoted for to in each.promoted_after if to not in each.promoted_before]
     returns = frozenset() if was_in_standby else _end_standby(cib, simulator, node)
     return Absence(obstacles, unknown, moves, _starts(end) | returns)
+
+
+def _left_down(baseline: Baseline, node: str) -> list[str]:
+    """Return a sentence for each service that would stay down, by the rule that refuses other commands."""
+    present = view_of(baseline.cib, baseline.now_s)
+    harms = Change(present, present, baseline.settings, [node]).harms()
+    return [each.text for each in harms if each.code == "service-down"]
 
 
 def rehearse_return(baseline: Baseline, node: str) -> Starts:
@@ -92,13 +95,3 @@ def _standby_pairs(cib: EditedCib, node: str) -> list[Element]:
 
 def _starts(end: Converged) -> Starts:
     return frozenset((each.resource, node_key(each.node)) for each in end.performed if each.operation in STARTS)
-
-
-def _explained(down: list[Outcome], cib: EditedCib, now_s: int, absent: set[str]) -> list[str]:
-    judged = judge(cib.root, now_s)
-    instances = instances_by_id(judged.cluster)
-    sentences = []
-    for outcome in down[:MAX_EXPLAINED]:
-        reasons = "; ".join(each.text for each in reasons_of(judged, instances[outcome.resource], absent))
-        sentences.append(f"{outcome.resource} would be {outcome.result} ({reasons or 'no other node can take over'})")
-    return sentences + [f"and {len(down) - MAX_EXPLAINED} more"] * (len(down) > MAX_EXPLAINED)

@@ -164,7 +164,7 @@ def the_commands_report_a_lost_node(stack, n1):
 
 def status_names_a_node_where_only_corosync_runs(stack, n1):
     n2 = stack.lab["n2"]
-    out(n2, "ha cluster stop")
+    out(n2, "ha cluster stop --force")
     wait_for(lambda: "the cluster manager does not run on n2" in problems(n1), "status misses n2's manager")
     found = metrics(n1)
     assert (found["ha_cluster_corosync_quorate"], found["ha_membership_quorate"]) == ("1", "0")

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """`ha cluster start` and `ha cluster stop` exit with 0 only if they have had their effect."""
 
+import re
 import sys
 
 import pytest
@@ -20,6 +21,7 @@ stopping_all.stop_all_resources(Root.choose(None), timeout_s=60)
 def cluster():
     with running(3, "vm") as started:
         started.add_recorder("web")
+        started.settle()
         yield started
 
 
@@ -59,3 +61,18 @@ def test_a_start_waits_for_a_node_that_has_just_crashed_or_is_stopping(cluster):
     ha(cluster, "cluster stop --no-wait", node=node)
     ha(cluster, "cluster start", node=node)
     assert is_joined(node) and pid_file.read_text() not in ("", former)
+
+
+def test_the_second_of_three_nodes_stops_only_with_force(cluster):
+    ha(cluster, "cluster stop")
+    cluster.settle("n2", "n3")
+    (home,) = cluster.where("web")
+    (second,) = {"n2", "n3"} - {home}
+    plan = ha(cluster, "cluster stop --dry-run", node=second)
+    assert "would be refused" in plan and re.search(rf"stop +web +{home}", plan) and "do nothing" not in plan
+    for line in ("cluster stop", "cluster stop --no-wait", "cluster destroy --yes"):
+        assert "quorum would end" in ha(cluster, line, 107, node=second)
+    assert cluster.where("web") == [home]
+    ha(cluster, "cluster stop --force", node=second)
+    ha(cluster, "cluster stop", node=home)  # it has no quorum, so its service stops anyway
+    assert cluster.where("web") == []

@@ -69,7 +69,7 @@ def test_a_roll_may_not_take_the_primary_whatever_node_is_preferred(short_path, 
     cluster = lonely_replica(short_path, preferred=preferred)
     baseline = settle(cluster.cib.text(), cluster.settings, NOW_S)
     first, *_ = rehearse_absence(baseline, "n1").obstacles
-    assert first.startswith("db would be demoted") and QUOTED in first
+    assert first.startswith("db would be left without a promoted instance") and QUOTED in first
     assert not rehearse_absence(baseline, "n3").obstacles
 
 

@@ -41,7 +41,7 @@ def test_a_node_may_leave_if_the_others_can_serve(short_path, given):
 @pytest.mark.parametrize(
     ("given", "reason"),
     [
-        ({"constraints": ONLY_ON_N1}, "web would be stopped"),
+        ({"constraints": ONLY_ON_N1}, "web would stop and stay down"),
         ({"settings": {"votes": {"n1": 3, "n2": 1, "n3": 1}}}, "quorum would be lost, with 2 of 5 votes left"),
     ],
 )

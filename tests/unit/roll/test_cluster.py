@@ -148,4 +148,4 @@ def test_a_rehearsal_names_only_the_nodes_that_a_service_needs(on_file):
     history = [running("web", "N2"), absent("web", ["n1", "n3"])]
     found = on_file(resources=primitive("web"), constraints=bans, history=history).rehearse(["n1", "n2", "gone"])
     assert list(found) == ["n1", "n2"] and not found["n1"].obstacles
-    assert found["n2"].obstacles[0].startswith("web would be stopped")
+    assert found["n2"].obstacles[0].startswith("web would stop and stay down")
