@@ -85,18 +85,23 @@ def check_outage(
 ) -> Assessment:  # fmt: skip
     """Assess a change and print the warnings. Raises OutageRefused, unless it is forced or this is a dry run."""
     assessment = assessed(root, plan, transient=transient, absent=absent, will_write=not mode.dry_run)
+    heed(assessment, force=mode.force, dry_run=mode.dry_run)
+    return assessment
+
+
+def heed(assessment: Assessment, *, force: bool, dry_run: bool) -> None:
+    """Print an assessment. Raises OutageRefused if it has harms, unless the change is forced or this is a dry run."""
     terminal.warn(*assessment.warnings)
     if assessment.failed_checks:
         json_answer.add_fields(failed_checks=assessment.failed_checks)
     if assessment.harms:
         json_answer.add_fields(refusals=assessment.harms)
-    if mode.force:
+    if force:
         terminal.warn(*(harm.text for harm in assessment.harms))
-    elif mode.dry_run:
+    elif dry_run:
         terminal.warn(*refusal_notices(assessment))
     else:
         assessment.enforce()
-    return assessment
 
 
 def refusal_notices(assessment: Assessment) -> list[str]:
