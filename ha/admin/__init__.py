@@ -10,6 +10,7 @@
     stopping_all                        stops all resources, and then the other nodes
     swap_attributes                     carries transient attributes between Pacemaker and Heartbeat
     command_names                       gives the names of Pacemaker's tools to Heartbeat, and back
+    key_harms                           asks whether the peers can follow a change of this node's keys
     keys, lifecycle, pacemaker_unit     this node's authkeys; start and stop; the unit by which pcs does that
     setup                               the files of a new node
     kit                                 what all work on several nodes needs

@@ -65,13 +65,17 @@ def main(root: Root) -> int:
 
 
 def check(root: Root) -> None:
-    """Raise HaCfError with every reason, in ha.cf or authkeys, why `main` could not start."""
+    """Raise HaCfError with every reason, in ha.cf or authkeys, why `main` could not start or join its peers."""
+    from ha.heartbeat.io.peer_settings import conflicts_of_reload  # the worker itself is no client
+
     problems = []
     for read in (lambda: host_names.resolve(root, load_as_member(root)), lambda: load_usable_keys(root)):
         try:
             read()
         except (HaCfError, AuthKeysError) as error:
             problems.append(str(error))
+    if not problems:
+        problems = [f"{root.ha_cf}: {text}" for text in conflicts_of_reload(root, load_as_member(root).times)]
     if problems:
         raise HaCfError(tuple(problems))
 

@@ -224,6 +224,13 @@ class MediumLine(msgspec.Struct, frozen=True):
     """Where packets are sent, as ADDRESS:PORT. Only unicast has addresses."""
 
 
+class Pace(msgspec.Struct, frozen=True):
+    """How often a node sends, and the shortest silence after which it declares a peer dead."""
+
+    keepalive_ms: int
+    deadtime_ms: int
+
+
 class Nodes(Message, frozen=True, kw_only=True):
     nodes: list[NodeLine]
     cluster_layer: Literal["heartbeat", "corosync"] = "heartbeat"
@@ -232,6 +239,34 @@ class Nodes(Message, frozen=True, kw_only=True):
     accepted_keys: tuple[int, ...] = ()
     media: tuple[MediumLine, ...] = ()
     """Empty on corosync, where each NodeLine has all configured links, and from releases before 0.4.0."""
+    pace: Pace | None = None
+    """For a client. None on corosync and from release 0.5.0, which do not answer GetPeerSettings."""
+
+
+class GetPeerSettings(Message, frozen=True, kw_only=True):
+    """A client's request for the keys and times of the live peers. The reply is PeerSettings."""
+
+
+class NodeSettings(msgspec.Struct, frozen=True):
+    """The times and keys that a heartbeat uses, as it reports them to a peer."""
+
+    pace: Pace
+    signing_key: int
+    key_digests: dict[int, bytes]
+
+
+class PeerLine(msgspec.Struct, frozen=True):
+    pace: Pace
+    signing_key: int
+    shared_keys: tuple[int, ...]
+    """The numbers under which the peer accepts the same key as this node."""
+
+
+class PeerSettings(Message, frozen=True, kw_only=True):
+    own_pace: Pace
+    peers: dict[str, PeerLine]
+    silent: list[str] = []
+    """The live peers that have not reported their settings, as one of release 0.5.0 does not."""
 
 
 class GetAccusations(Message, frozen=True, kw_only=True):
@@ -281,6 +316,7 @@ class Inquiry(Message, frozen=True, kw_only=True):
 
     serial: int
     node: str
+    wants_settings: bool = False
 
 
 class InquiryAnswer(Message, frozen=True, kw_only=True):
@@ -288,6 +324,7 @@ class InquiryAnswer(Message, frozen=True, kw_only=True):
 
     serial: int
     lines: list[AccusationLine]
+    settings: NodeSettings | None = None
 
 
 class ApiFrame(Message, frozen=True, kw_only=True):

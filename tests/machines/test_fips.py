@@ -109,7 +109,8 @@ def test_a_node_of_the_last_release_moves_into_fips_mode_and_back():
             assert "FIPS mode does not permit the method chacha20-poly1305" in refusal
             assert "`ha keys add --method aes-256-gcm`" in refusal
             cluster.run("n1", "ha keys add --method aes-256-gcm && scp -p /etc/ha.d/authkeys n2:/etc/ha.d/")
-            cluster.run_on_all("ha keys use 2 && ha keys remove 1")
+            cluster.run_on_all("ha keys use 2")
+            cluster.run_on_all("ha keys remove 1")
             cluster.run("n1", "systemctl start heartbeat")
         write_on_each_node(cluster, "upgraded")
         for name in cluster.nodes:  # Each loads its own files, and gets the CIB from the other release.

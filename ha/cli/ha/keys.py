@@ -7,8 +7,8 @@ from pathlib import Path
 
 import click
 
+from ha.admin import key_harms, lifecycle
 from ha.admin import keys as key_file
-from ha.admin import lifecycle
 from ha.admin.kit.lock import OPTIONAL_TIMEOUT_S, cluster_lock
 from ha.admin.kit.peers import on_each
 from ha.admin.kit.progress import unfinished
@@ -17,7 +17,8 @@ from ha.admin.rotation.corosync_steps import CorosyncRotation
 from ha.admin.rotation.node import Node
 from ha.admin.rotation.steps import Rotation
 from ha.admin.setup.keys import GENERATED, HEADER, new_keys
-from ha.cli.ha.conventions import Verbs, examples, output_option, root_option, warn_if_given
+from ha.cli.ha.changing import heed
+from ha.cli.ha.conventions import Verbs, examples, force_option, output_option, root_option, warn_if_given
 from ha.cli.ha.node_shell import open_shell
 from ha.cli.ha.remote_node import show_new_key
 from ha.cli.ha.server import add_verbs_of_0_3_0
@@ -180,12 +181,15 @@ def add(method: Method | None, dry_run: bool, root: Root) -> None:
 @keys.command(epilog=examples("ha keys use 2"))
 @click.argument("number", type=int)
 @_dry_run
+@force_option
 @root_option
-def use(number: int, dry_run: bool, root: Root) -> None:
+def use(number: int, dry_run: bool, force: bool, root: Root) -> None:
     """Sign with this key on this node; `ha keys rotate` does all steps on all nodes.
 
-    Every node must have the key already.
+    The command refuses while a running node lacks the key.
     """
+    if key_file.use(root, number, dry_run=True) != number:
+        heed(key_harms.assess_use(root, number), force=force, dry_run=dry_run)
     former = key_file.use(root, number, dry_run=dry_run)
     if former == number:
         terminal.line(f"key {number} signs already: nothing was changed")
@@ -200,11 +204,14 @@ def use(number: int, dry_run: bool, root: Root) -> None:
 @keys.command(epilog=examples("ha keys remove 1"))
 @click.argument("number", type=int)
 @_dry_run
+@force_option
 @root_option
-def remove(number: int, dry_run: bool, root: Root) -> None:
+def remove(number: int, dry_run: bool, force: bool, root: Root) -> None:
     """Refuse this key on this node; `ha keys rotate` does all steps on all nodes.
 
-    No node may still sign with the key.
+    The command refuses while a running node still signs with the key.
     """
+    key_file.remove(root, number, dry_run=True)
+    heed(key_harms.assess_removal(root, number), force=force, dry_run=dry_run)
     key_file.remove(root, number, dry_run=dry_run)
     terminal.line(f"key {number} would be refused" if dry_run else f"key {number} is refused from now on")

@@ -35,6 +35,7 @@ from ha.heartbeat.core.sender import Sender
 from ha.heartbeat.core.workers import MANAGERS, Workers
 from ha.heartbeat.model.authkeys import AuthKeys, WatchKeys
 from ha.heartbeat.model.ha_cf import PING, HaCf, WatchHaCf
+from ha.heartbeat.model.peer_settings import pace_of, settings_of
 from ha.heartbeat.model.ticks import next_tick
 from ha.heartbeat.msg import (
     LEAST_LINK_GRACE_MS,
@@ -44,10 +45,12 @@ from ha.heartbeat.msg import (
     DetectPowerOff,
     GetAccusations,
     GetNodes,
+    GetPeerSettings,
     GetStrangers,
     NodeFenced,
     NodeLine,
     Nodes,
+    NodeSettings,
     NothingRuns,
     PortClosed,
     PowerIsOff,
@@ -97,7 +100,7 @@ class Heartbeat:
         self.notifier = notifier = Notifier(context, self.api)
         self.pings = Pings(context, ping_nodes, notifier.ping_changed)
         reports = FailureReports()
-        self.inquiries = Inquiries(context, node, reports, sender.send_to_heartbeat)
+        self.inquiries = Inquiries(context, node, reports, sender.send_to_heartbeat, self._settings)
         self.liveness = liveness = Liveness(context, peers, sender, notifier, self.punctuality, self.probes, reports)
         self.power_off = PowerOffDetection(context, peers, liveness)
         self.node_list = NodeList(context, peers, liveness, notifier)
@@ -292,14 +295,17 @@ class Heartbeat:
     def _on_client_request(self, client: Client, message: object) -> None:
         if isinstance(message, GetNodes):
             signing, accepted = self.context.keys.signing, tuple(key.number for key in self.context.keys.keys)
-            self.context.reply(client, replace(self._nodes(), signing_key=signing, accepted_keys=accepted))
+            pace = pace_of(self.context.times)
+            self.context.reply(client, replace(self._nodes(), signing_key=signing, accepted_keys=accepted, pace=pace))
+        elif isinstance(message, GetPeerSettings):
+            self.inquiries.ask_for_settings(client, self._live_peers())
         elif isinstance(message, GetStrangers):
             deleted = self.context.node in self.peers.deleted
             strangers = Strangers(unopened=self.reception.recent_auth_failures(), deleted=deleted)
             self.context.reply(client, strangers)
         elif isinstance(message, GetAccusations):
             known = {line.node: line.state for line in self._node_lines()}
-            peers = [peer.name for peer in self.peers.nodes.values() if peer.alive and peer.ours]
+            peers = self._live_peers()
             self.inquiries.ask(client, message.node, known, peers, self.context.transmitter.wall_offset_ms)
         elif isinstance(message, ApiFrame) and self.began:
             self.api.on_message(client, message.data)
@@ -307,6 +313,13 @@ class Heartbeat:
             self.context.log_throttled(
                 "asked", "warning", f"ignoring unexpected message {type(message).__name__} from {client.program}"
             )
+
+    def _live_peers(self) -> list[str]:
+        """Return the live nodes that can answer an inquiry, which Heartbeat 3 cannot."""
+        return [peer.name for peer in self.peers.nodes.values() if peer.alive and peer.ours]
+
+    def _settings(self) -> NodeSettings:
+        return settings_of(self.context.keys, self.context.times)
 
     def _nodes(self) -> Nodes:
         return Nodes(nodes=self._node_lines(), media=self.context.transmitter.media())

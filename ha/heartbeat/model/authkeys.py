@@ -14,6 +14,7 @@ add it everywhere, then name it in `auth` everywhere, then take the old one out.
 
 from __future__ import annotations
 
+import hashlib
 import hmac
 import re
 import zlib
@@ -84,6 +85,10 @@ class Key(Struct, frozen=True):
         if self.method == "crc":
             return f"{crc32_posix(data):x}"
         return hmac.digest(self.secret, data, _HASHES[self.method]).hex()
+
+    def fingerprint(self) -> bytes:
+        """Return a digest by which two nodes can compare their keys."""
+        return hashlib.sha256(b"heartbeat key fingerprint\0" + self.method.encode() + b"\0" + self.secret).digest()
 
     def __repr__(self) -> str:
         return f"Key({self.number}, {self.method})"
