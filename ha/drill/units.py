@@ -17,7 +17,7 @@ from msgspec.structs import replace
 
 from ha.drill.model import is_below
 from ha.drill.starts import Span
-from ha.lrm.io.systemd.files import ADDRESS_VARIABLE, bus_address
+from ha.lrm.io.system_bus_address import ADDRESS_VARIABLE, bus_address
 from ha.root import Root
 
 TIMEOUT_S = 30

@@ -6,6 +6,7 @@ each operation makes simultaneous stops time out.
 
 Rule. One reload serves all starts that wait. A stop waits for none: the reload that makes systemd forget its drop-in is
 sent when no unit has been stopping for a while. So is the reload for the drop-in of a unit that was found running.
+The reload that lowers the limit of a slow stop cannot wait for the stops, because it is what ends them.
 """
 
 from __future__ import annotations
@@ -65,7 +66,8 @@ class Reloads(Generic[Operation]):
             return None
         if self._waiting:
             oldest = next(iter(self._waiting.values()))
-            return max(oldest, self._last_served_ms) + (STOPS_FIRST_MS if self._stops else GATHER_MS)
+            yields_to_stops = self._stops and self._stops.isdisjoint(self._waiting)
+            return max(oldest, self._last_served_ms) + (STOPS_FIRST_MS if yields_to_stops else GATHER_MS)
         if self.has_changed_drop_ins and not self._stops:
             return self._last_stop_ms + QUIET_MS
         return None

@@ -20,6 +20,7 @@ from ha.shell.loop import Loop
 
 if TYPE_CHECKING:
     from ha.lrm.io.systemd import SystemBus
+    from ha.lrm.io.systemd.slow_stops import StopWatch
 
 QUERY_TIMEOUT_MS = 5_000
 """The timeout of the queries that belong to no operation: listing units, and looking one up."""
@@ -55,7 +56,11 @@ class UnitAdapter:
                 return on_end(AgentResult(rc=codes.SUCCESS, status="done"))
             return on_end(AgentResult(rc=codes.ERR_INSTALLED, status="not installed", exit_reason=str(error)))
 
+        watch = self._watch_stop(unit, timeout_ms) if operation == "stop" and unit.endswith(".service") else None
+
         def ended(outcome: object) -> None:
+            if watch is not None:
+                watch.end()
             self._running.pop(job, None)
             self._daemons.review(unit, operation, _result(operation, outcome, started_ms, self._loop.now()), on_end)
 
@@ -128,6 +133,11 @@ class UnitAdapter:
 
     def _survey(self, unit: str, then: Callable[[object], None]) -> None:
         self._system_bus().run(survey(unit), SURVEY_TIMEOUT_MS, then)
+
+    def _watch_stop(self, unit: str, timeout_ms: int) -> StopWatch:
+        from ha.lrm.io.systemd.slow_stops import StopWatch  # see `_system_bus`
+
+        return StopWatch(unit, timeout_ms, self._system_bus(), self._root.path(DROP_INS), self._loop, self._loop.note)
 
     def _system_bus(self) -> SystemBus:
         if self._bus is None:

@@ -7,7 +7,7 @@ Between an upgrade and its reload, the lrmd of the earlier release may do that i
 
 from __future__ import annotations
 
+from ha.lrm.io.system_bus_address import bus_address
 from ha.lrm.io.systemd.bus import Answer, SystemBus
-from ha.lrm.io.systemd.files import bus_address
 
 __all__ = ["Answer", "SystemBus", "bus_address"]

@@ -133,7 +133,7 @@ class Link(Struct, eq=False):
 class SystemBus:
     """Runs dialogues with systemd.
 
-    `address` comes from `files.bus_address`, and `drop_ins` is the drop-in directory.
+    `address` comes from `bus_address`, and `drop_ins` is the drop-in directory.
     """
 
     def __init__(self, address: str | None, drop_ins: Path, watcher: Watcher, note: Callable[[str, str], None]) -> None:
@@ -172,6 +172,11 @@ class SystemBus:
         self._watcher.call_at(self._watcher.now() + timeout_ms, abort)
         self._advance(running, None)
         return abort
+
+    def on_drop_in_changed(self) -> None:
+        """Have systemd reload when no unit has been stopping for a while."""
+        self._reloads.on_drop_in_changed(self._watcher.now())
+        self._schedule_reload()
 
     def close(self) -> None:
         """Close the connection, after the reload that changed drop-ins still need. systemd finishes its jobs."""

@@ -1,38 +1,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Finds the system bus's socket, and writes and removes the units' drop-in files."""
+"""Writes and removes the units' drop-in files."""
 
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping
 from pathlib import Path
 
+from ha.lrm.model import stop_limits
 from ha.lrm.model.units import DROP_IN_NAME, OLD_DROP_IN_NAME, PACEMAKER_DROP_IN_NAME, drop_ins, ordering_drop_ins
-from ha.root import Root
-
-ADDRESS_VARIABLE = "DBUS_SYSTEM_BUS_ADDRESS"
-STANDARD_SOCKET = "/run/dbus/system_bus_socket"
-SYSTEMD_BOOTED = "/run/systemd/system"
-
-
-def bus_address(root: Root, environment: Mapping[str, str] = os.environ) -> str | None:
-    """Return the path of the system bus's socket ("\\0name" if abstract), or None if this node must not use systemd.
-
-    DBUS_SYSTEM_BUS_ADDRESS decides if it is set. Otherwise there is no bus if systemd is not init (sd_booted(3)), or if
-    the node has its own root directory and so must not touch the machine's units. Raises ValueError for an address that
-    is not a Unix socket.
-    """
-    address = environment.get(ADDRESS_VARIABLE, "")
-    if not address:
-        return STANDARD_SOCKET if not root.prefix and Path(SYSTEMD_BOOTED).is_dir() else None
-    for entry in address.split(";"):
-        kind, _, rest = entry.partition(":")
-        fields = dict(field.partition("=")[::2] for field in rest.split(","))
-        if kind == "unix" and fields.get("path"):
-            return fields["path"]
-        if kind == "unix" and fields.get("abstract"):
-            return "\0" + fields["abstract"]
-    raise ValueError(f"invalid {ADDRESS_VARIABLE}={address!r}: expected unix:path=... or unix:abstract=...")
 
 
 def write_drop_in(directory: Path, unit: str) -> None:
@@ -41,6 +16,7 @@ def write_drop_in(directory: Path, unit: str) -> None:
     for name, text in drop_ins(unit).items():
         _write(folder / name, text)
     (folder / OLD_DROP_IN_NAME).unlink(missing_ok=True)
+    (folder / stop_limits.DROP_IN_NAME).unlink(missing_ok=True)  # left if lrmd has died during a stop
 
 
 def ensure_drop_in(directory: Path, unit: str) -> bool:
@@ -54,8 +30,20 @@ def ensure_drop_in(directory: Path, unit: str) -> bool:
 
 def remove_drop_in(directory: Path, unit: str) -> bool:
     """Remove the unit's drop-ins, also old ones and Pacemaker's. Return True if it had any. Raises OSError."""
-    folder = directory / f"{unit}.d"
-    names = (DROP_IN_NAME, OLD_DROP_IN_NAME, PACEMAKER_DROP_IN_NAME)
+    return _remove(directory / f"{unit}.d", DROP_IN_NAME, OLD_DROP_IN_NAME, PACEMAKER_DROP_IN_NAME)
+
+
+def write_stop_limit(directory: Path, unit: str, limit_ms: int) -> None:
+    """Write the drop-in that lowers a service's TimeoutStopSec. Raises OSError."""
+    _write(directory / f"{unit}.d" / stop_limits.DROP_IN_NAME, stop_limits.drop_in_text(unit, limit_ms))
+
+
+def remove_stop_limit(directory: Path, unit: str) -> bool:
+    """Remove the drop-in of `write_stop_limit`, and return True if there was one. Raises OSError."""
+    return _remove(directory / f"{unit}.d", stop_limits.DROP_IN_NAME)
+
+
+def _remove(folder: Path, *names: str) -> bool:
     present = [folder / name for name in names if (folder / name).exists()]
     for path in present:
         path.unlink()
