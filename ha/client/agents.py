@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
@@ -60,7 +61,7 @@ def metadata_of(root: Root, name: str) -> tuple[Agent, Metadata]:
         suggestion = catalog.nearest(agent) or nearest(name, (each.type for each in catalog.agents("stonith")))
         raise ClientError(Exit.NO_SUCH_OBJECT, f"agent {name!r} is not installed", did_you_mean(suggestion))
     with ClientError.wrapping(AgentError, Exit.ERROR):
-        return agent, catalog.metadata(agent)
+        return agent, replace(catalog.metadata(agent), actions=catalog.advised_actions(agent))
 
 
 def _short_name(agent: Agent, catalog: Catalog) -> str:

@@ -4,7 +4,7 @@
 form                 the YAML form
 validation           the mistakes that the CIB's schema allows; it imports neither `form` nor `convert`
 convert              the configurations of Heartbeat, corosync and Pacemaker
-agents               the catalog of installed agents, with agent_files, agent_metadata and agent_cache
+agents               the catalog of installed agents, with agent_files, agent_metadata, agent_cache and unit_limits
 alert_addresses, alert_parameters
                      what the shipped alert agents accept
 cluster_options      the options as `ha option` describes them

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The I/O adapter of the agent catalog: finds this node's agents and asks them for their metadata.
 
-It needs no running cluster. systemd units are found by their files, so it needs no D-Bus either.
+It needs no running cluster. systemd units are found by their files, and only their limits need D-Bus.
 """
 
 from __future__ import annotations
@@ -12,7 +12,9 @@ import re
 import shlex
 import subprocess
 from collections.abc import Mapping, Sequence
+from functools import cached_property
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from ha.config.agent_metadata import Agent, AgentError
 from ha.lib.environment.passing import passable_environment
@@ -23,6 +25,9 @@ from ha.root import Root
 from ha.runner.places import AgentPlaces, agent_environment, find, list_agents, list_providers
 from ha.stonith.io.plugins import STONITH, find_plugin, list_external, plugin_environment
 from ha.stonith.model.agent_metadata import for_configuration
+
+if TYPE_CHECKING:
+    from ha.config.unit_limits import UnitLimits
 
 CLASSES = ("ocf", "stonith", "systemd", "lsb", "service", "heartbeat")
 METADATA_TIMEOUT_S = 30
@@ -105,6 +110,28 @@ class AgentFiles:
             scripts = self._root.path("/etc").glob(f"rc[2-5].d/S[0-9][0-9]{glob.escape(agent.type)}")
             return f"update-rc.d {shlex.quote(agent.type)} disable" if any(scripts) else ""
         return ""
+
+    def stop_limit_ms(self, agent: Agent) -> int | None:
+        """Return a unit's TimeoutStopSec, or None if it is not a service or this node does not use systemd.
+
+        Raises AgentError if systemd cannot tell.
+        """
+        if self.path(agent) is not None or not self._has_unit(agent.type):
+            return None
+        unit = unit_name(agent.type)
+        return self._unit_limits.stop_limit_ms(unit) if unit.endswith(".service") and self._unit_limits else None
+
+    @cached_property
+    def _unit_limits(self) -> UnitLimits | None:
+        # Imported here, because only a change that involves a unit needs jeepney.
+        from ha.config.unit_limits import UnitLimits
+        from ha.lrm.io.system_bus_address import bus_address
+
+        try:
+            address = bus_address(self._root)
+        except ValueError as error:
+            raise AgentError(str(error)) from error
+        return None if address is None else UnitLimits(address)
 
     def _generated_metadata(self, agent: Agent) -> str:
         if agent.agent_class == "stonith":

@@ -18,6 +18,7 @@ from ha.config.agent_files import CLASSES, METADATA_TIMEOUT_S
 from ha.config.agent_metadata import Action, Agent, AgentError, Metadata, Parameter, read_metadata
 from ha.config.spelling import did_you_mean, nearest
 from ha.lib.fence_packages import with_package
+from ha.lrm.model.stop_limits import advised_timeout_s
 from ha.lrm.model.units import SUFFIXES as UNIT_SUFFIXES
 from ha.root import Root
 
@@ -25,6 +26,7 @@ __all__ = ["CLASSES", "Action", "Agent", "AgentError", "Catalog", "Metadata", "P
 
 FOREIGN_CLASSES = ("upstart", "nagios")
 """Valid in a CIB, although lrmd cannot run them."""
+UNIT_CLASSES = ("systemd", "service")
 DEFAULT_PROVIDER = "heartbeat"
 FENCE_PREFIXES = ("fence_", "external/")
 PARALLEL_READS = 8
@@ -40,6 +42,7 @@ class AgentSource(Protocol):
     def script(self, agent: Agent) -> str: ...
     def metadata_xml(self, agent: Agent) -> str: ...
     def command_to_disable(self, agent: Agent) -> str: ...
+    def stop_limit_ms(self, agent: Agent) -> int | None: ...
 
 
 class Catalog:
@@ -49,6 +52,7 @@ class Catalog:
         self._has: dict[Agent, bool] = {}
         self._nearest: dict[Agent, str] = {}
         self._metadata: dict[Agent, Metadata | AgentError] = {}
+        self._stop_limits: dict[Agent, int | AgentError | None] = {}
 
     def agents(self, agent_class: str) -> list[Agent]:
         """Return the installed agents of one class, sorted."""
@@ -95,8 +99,24 @@ class Catalog:
         return found
 
     def advised_actions(self, agent: Agent) -> tuple[Action, ...]:
-        """Return the actions of the agent's metadata, or none if there is no metadata: validation reports why."""
-        return self.known_metadata(agent).actions
+        """Return the actions of the agent's metadata, or none if there is no metadata: validation reports why.
+
+        The timeout of a unit's stop follows from systemd's limit, if that is known.
+        """
+        actions, limit_ms = self.known_metadata(agent).actions, self.stop_limit_ms(agent)
+        if not isinstance(limit_ms, int):
+            return actions
+        timeout = f"{advised_timeout_s(limit_ms)}s"
+        return tuple(replace(each, timeout=timeout) if each.name == "stop" else each for each in actions)
+
+    def stop_limit_ms(self, agent: Agent) -> int | AgentError | None:
+        """Return the TimeoutStopSec of a service, or why systemd cannot tell it. Any other agent has None."""
+        if agent.agent_class in UNIT_CLASSES and agent not in self._stop_limits:
+            try:
+                self._stop_limits[agent] = self._source.stop_limit_ms(agent)
+            except AgentError as error:
+                self._stop_limits[agent] = error
+        return self._stop_limits.get(agent)
 
     def known_metadata(self, agent: Agent) -> Metadata:
         """Return the agent's metadata, or empty metadata if there is none: validation reports why."""

@@ -37,6 +37,7 @@ class Operations:
     def __init__(self, configuration: Element, primitive: Element) -> None:
         self.primitive = primitive
         self.name = primitive.get("id", "")
+        self.defaults = configuration.find("op_defaults")
         self._ids = FreeIds(configuration)
         templates = configuration.iterfind("resources/template")
         self.template = next((each for each in templates if each.get("id") == primitive.get("template")), None)

@@ -7,6 +7,7 @@ keys and values.
 
 from __future__ import annotations
 
+import copy
 import re
 from collections.abc import Collection, Mapping, Sequence
 
@@ -14,6 +15,7 @@ from lxml import etree
 from lxml.etree import _Element as Element
 
 from ha.cib.language.meta_attributes import OPERATION_META
+from ha.cib.language.values import interval_ms
 from ha.client.editing.definitions import with_added
 from ha.client.editing.given_values import Value, as_text
 from ha.client.editing.operation_elements import (
@@ -27,6 +29,7 @@ from ha.client.editing.values import META, PARAMETERS
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.config.agents import Catalog
+from ha.pe.core.configuration.operations import DEFAULT_TIMEOUT_MS
 
 _SETS = {"params": PARAMETERS, "meta": META}
 _IDENTIFYING_KEYS = ("id", "id-ref", "name")
@@ -101,6 +104,21 @@ def _change_selected(operations: Operations, selector: str, values: Mapping[str,
                 operations.set_pair(each, _SETS[kind], name, value)
             else:
                 each.set(key, model.get(key, value))
+    if None in (values.get("timeout", ""), values.get("", "")):
+        _restore_advice(operations, selected, model)
+
+
+def _restore_advice(operations: Operations, selected: Sequence[Element], model: Element) -> None:
+    """Replace a removed timeout by the agent's advice, where the built-in default would be shorter."""
+    action, timeout = model.get("name"), model.get("timeout", "")
+    if interval_ms(timeout) <= DEFAULT_TIMEOUT_MS:
+        return
+    remaining = [*operations.own(), *operations.inherited()]
+    for each in selected:
+        if each in remaining and not pairs_named(each, META, "timeout"):
+            each.set("timeout", timeout)
+    if action != "monitor" and not interval_of(model) and all(each.get("name") != action for each in remaining):
+        operations.add(model)
 
 
 def _place_of(key: str) -> tuple[str, str]:
@@ -153,5 +171,7 @@ def _read(operations: Operations, action: str, form: object, catalog: Catalog) -
     defining = operations.primitive if operations.template is None else operations.template
     agent = {key: value for key in ("class", "provider", "type") if (value := defining.get(key))}
     empty = etree.Element("cib", {"validate-with": "none"})
-    resource = {"agent": agent, **({"monitor": form} if action == "monitor" else {"operations": {action: form}})}
+    if operations.defaults is not None:
+        etree.SubElement(empty, "configuration").append(copy.deepcopy(operations.defaults))
+    resource = {"agent": agent, "operations": {action: form}}
     return next(with_added(empty, {"resources": {operations.name: resource}}, catalog).iter("op"))

@@ -9,6 +9,8 @@ attribute_sets, resources, meta_fields, constraints, remote_nodes, alerts
                     the parts of the vocabulary that have short forms
 drafts              elements as the file describes them, before they have ids
 advice              completes drafts from the agents' metadata
+operation_defaults  the timeout that `defaults.operation` gives an operation
+clone_notifications gives notify=true to the clones that need it
 check_intervals     shortens the advised intervals of a resource that gets a check
 member_order        keeps or questions an order that depends on the keys of a mapping
 matching, updating  pair drafts with existing elements, and change those as little as possible

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from ha.cib.language.checks import Check, CheckError, read_check
 from ha.cib.language.values import interval_ms
 from ha.cib.model.document import attributes_of
-from ha.config.form.advice import meta_pairs, operations_of
+from ha.config.form.advice import meta_pairs, operations_of, set_operations
 from ha.config.form.drafts import Draft
 from ha.config.form.fields import Element
 from ha.config.form.resources import FENCE_CLASS, name_op
@@ -98,7 +98,7 @@ def _shorten(draft: Draft, template: Draft | None, check: Check, kept_ms: Collec
         op.attributes["interval"] = interval
         name_op(op)
     if not own:  # they override those of the template, which other resources share
-        draft.children.append(Draft("operations", draft.place, children=monitors))
+        set_operations(draft, monitors + operations_of(draft))
 
 
 def _monitors(draft: Draft) -> list[Draft]:

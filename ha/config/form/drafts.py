@@ -53,7 +53,7 @@ class Draft(Struct, eq=False):
     is_exact: bool = False
     """For a constraint: the name of a cloned resource does not stand for its clone."""
     wants_advice: bool = False
-    """For a primitive or template: the file does not list its operations, so the agent's metadata supplies them."""
+    """For a primitive or template: the file has no list of its operations, so all come from the agent's metadata."""
     is_interval_advised: bool = False
     """For an operation: the file does not give its interval."""
     is_only_a_connection: bool = False

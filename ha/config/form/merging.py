@@ -11,24 +11,23 @@ from lxml import etree
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ha.cib.language.attribute_sets import unconditional_values
 from ha.cib.language.ids import derive_id
 from ha.cib.language.node_names import is_same_node, node_key
-from ha.cib.language.references import References
-from ha.cib.language.values import interval_ms
 from ha.cib.model.document import attributes_of
 from ha.cib.model.pacemaker_syntax import guard
 from ha.cib.model.sections import SECTIONS as CIB_SECTIONS
 from ha.cib.model.sections import configuration_of
-from ha.config.agents import Catalog
-from ha.config.form.advice import agent_of, complete_agent, complete_operations, needs_metadata
+from ha.config.agents import Agent, Catalog
+from ha.config.form.advice import Primitive, agent_of, complete_agent, complete_operations
 from ha.config.form.check_intervals import shorten_intervals
 from ha.config.form.checking import as_cib, check
+from ha.config.form.clone_notifications import may_set_notify, supply_notify
 from ha.config.form.constraints import RESOURCE_ATTRIBUTES, id_words
 from ha.config.form.drafts import Draft, Item, Remarks, Secret
 from ha.config.form.fields import POINTERS, Element
 from ha.config.form.member_order import settle_order
 from ha.config.form.mistakes import MAX_MISTAKES, FormError, Mistake, Place, quoted
+from ha.config.form.operation_defaults import OperationDefaults
 from ha.config.form.partial.resources import place_resources
 from ha.config.form.partial.sections import kept_elements
 from ha.config.form.preserved import CLONE_TAGS, RESOURCE_TAGS, is_temporary_constraint
@@ -110,8 +109,7 @@ def _merge(form: Form, cib: Element, catalog: Catalog | None, *, is_adding: bool
     if "resources" in drafts:
         if form.is_partial:
             _raise_any(list(place_resources(drafts["resources"], old)))
-        timeout_ms = _default_timeout_ms(drafts, old, is_partial=form.is_partial)
-        _raise_any(list(_complete_resources(drafts["resources"], old, catalog, timeout_ms)))
+        _raise_any(list(_complete_resources(drafts, old, catalog, is_partial=form.is_partial)))
 
     def kept_of(tag: str) -> Iterable[Element]:
         if is_adding or tag not in drafts:
@@ -279,20 +277,11 @@ def _add_unlisted_nodes(nodes: Draft, old: Element) -> None:
     nodes.children.extend(Draft("node", nodes.place, attributes_of(node), is_ordered=False) for node in unlisted)
 
 
-def _default_timeout_ms(drafts: Mapping[str, Draft], old: Element, *, is_partial: bool) -> int:
-    """Return the timeout that the new configuration gives all operations, or 0 if it sets none."""
-    if "op_defaults" in drafts:
-        sets = (each for each in drafts["op_defaults"].children if all(pair.tag == "nvpair" for pair in each.children))
-        pairs = (pair.attributes for each in sets for pair in each.children)
-        timeouts = [interval_ms(pair.get("value")) for pair in pairs if pair.get("name") == "timeout"]
-        if timeouts or not is_partial:
-            return min(timeouts, default=0)
-    values = unconditional_values(old.find("op_defaults"), "meta_attributes", References(old).resolve)
-    return interval_ms(values.get("timeout"))
-
-
-def _complete_resources(resources: Draft, old: Element, catalog: Catalog | None, timeout_ms: int) -> Iterator[Mistake]:
-    """Give clones their ids, and primitives their full agent names and their operations."""
+def _complete_resources(
+    drafts: Mapping[str, Draft], old: Element, catalog: Catalog | None, *, is_partial: bool
+) -> Iterator[Mistake]:
+    """Give clones their ids and notifications, and primitives their full agent names and their operations."""
+    resources = drafts["resources"]
     existing = {each.get("id"): each for each in old.iter(*RESOURCE_TAGS)}
     for clone in (each for each in resources.children if each.tag in CLONE_TAGS and "id" not in each.attributes):
         content_id = clone.children[-1].attributes["id"]
@@ -302,12 +291,41 @@ def _complete_resources(resources: Draft, old: Element, catalog: Catalog | None,
     primitives = [each for each in _with_parents(resources) if each[0].tag in ("primitive", "template")]
     for draft, _ in primitives:
         yield from complete_agent(draft, existing.get(draft.attributes["id"]), catalog)
-    incomplete = [(draft, parents) for draft, parents in primitives if needs_metadata(draft)]
     if catalog is not None:
-        catalog.load(filter(None, (agent_of(draft) for draft, _ in incomplete)))
-    for draft, parents in incomplete:
-        complete_operations(draft, parents[1:], existing.get(draft.attributes["id"]), catalog, timeout_ms)
+        catalog.load(filter(None, (agent_of(draft) for draft, _ in primitives)))
+    supplies_notify = catalog is not None and not _defaults_set_notify(drafts, old, is_partial=is_partial)
+    defaults = OperationDefaults(drafts.get("op_defaults"), old, is_partial=is_partial)
+    templates = {draft.attributes["id"]: draft for draft, _ in primitives if draft.tag == "template"}
+    templates |= {draft.name: draft for draft in templates.values() if draft.name not in (None, *templates)}
+    for draft, parents in primitives if supplies_notify else ():
+        agent = _definition(draft, templates, existing)[0]
+        if agent is not None and len(parents) > 1 and parents[1].tag in CLONE_TAGS:
+            supply_notify(parents[1], draft, agent, existing.get(draft.attributes["id"]))
+    for draft, parents in sorted(primitives, key=lambda each: each[0].tag != "template"):
+        agent, inherited = _definition(draft, templates, existing)
+        primitive = Primitive(draft, agent, parents[1:], existing.get(draft.attributes["id"]), inherited)
+        complete_operations(primitive, catalog, defaults)
     shorten_intervals([draft for draft, _ in primitives], existing)
+
+
+def _defaults_set_notify(drafts: Mapping[str, Draft], old: Element, *, is_partial: bool) -> bool:
+    given = [drafts["rsc_defaults"].as_element()] if "rsc_defaults" in drafts else []
+    stored = old.findall("rsc_defaults") if is_partial or not given else []
+    return any(map(may_set_notify, (*given, *stored)))
+
+
+def _definition(
+    draft: Draft, templates: Mapping[str | None, Draft], existing: Mapping[str | None, Element]
+) -> tuple[Agent | None, list[str | None]]:
+    """Return a primitive's agent, and the names of the operations that it has from its template."""
+    name = draft.attributes.get("template")
+    if name is None:
+        return agent_of(draft), []
+    template = templates[name].as_element() if name in templates else existing.get(name)
+    if template is None or template.xpath("operations/@id-ref | operations/op/@id-ref"):
+        return None, []  # nothing can be advised without knowing the template's operations
+    agent = Agent(*(template.get(key, "") for key in ("class", "provider", "type")))
+    return agent, [op.get("name") for op in template.iterfind("operations/op")]
 
 
 def _kept(tag: str, draft: Draft, old: Element, given: Collection[str]) -> set[Element]:

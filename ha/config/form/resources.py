@@ -114,7 +114,7 @@ def name_op(op: Draft) -> Draft:
 
 
 class _Operations(Field):
-    """`operations` is the complete list; without it, the agent's metadata supplies one. `monitor` sets one monitor.
+    """`operations` lists operations, and `advice` supplies the others. `monitor` sets one monitor.
 
     `operation-sets` is for <operations> elements that have an id or refer to one.
     """

@@ -50,7 +50,7 @@ def stored_section(configuration: Element, primitive: Element, metadata: Metadat
             fields += _fields(*_selector_and_label(each, named), Action(name), _stored(each))
         if not named:
             fields += _fields(name, name, Action(name), {})
-    about = "An empty field takes the cluster's default. Emptying an interval removes that monitor."
+    about = "Emptying a timeout restores the default or the agent's advice. Emptying an interval removes that monitor."
     return FormSection("Operations", fields, about, folded=True)
 
 

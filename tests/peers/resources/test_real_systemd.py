@@ -11,6 +11,8 @@ from pathlib import Path
 
 import pytest
 
+from ha.config.agents import Agent, AgentError, installed_catalog
+from ha.lrm.io.systemd.files import write_stop_limit
 from ha.lrm.msg import Account, GetAccount, OperationResult
 from tests.real.support.fake_systemd import bus
 from tests.real.support.lrm_node import lrm_node
@@ -130,6 +132,53 @@ def test_ordinary_units_stop(node, systemd, settings, survives):
     assert node.run("stop", "web", "systemd").rc == 0
     assert node.run("monitor", "web", "systemd").rc == 7
     assert alive(pid) == survives
+
+
+HANGS = "/bin/sleep 1000"
+
+
+@pytest.mark.parametrize("settings", ["", f"ExecStop={HANGS}\nExecStopPost={HANGS}\nTimeoutStopSec=infinity"])
+def test_systemd_kills_a_unit_before_its_stop_times_out(node, systemd, drop_ins, settings):
+    """The cluster has not started the unit, so it has no drop-in yet."""
+    service = add_script(systemd, IGNORES_TERM, settings)
+    start_by_hand(systemd, "web.service")
+    pid, own_limit = service(), systemd.get("web.service", "TimeoutStopUSec")
+    result = node.run("stop", "web", "systemd", timeout_ms=10_000)
+    assert (result.rc, alive(pid), result.exec_ms >= 7_500) == (0, False, True)
+    assert not list(drop_ins.iterdir())
+    wait_for(lambda: systemd.get("web.service", "TimeoutStopUSec") == own_limit, "the unit has its own limit again")
+
+
+@pytest.mark.parametrize(
+    "settings", ["ExecStart=/bin/true\nRemainAfterExit=yes", f"{SLEEP}\nKillMode=none"]
+)
+def test_a_stop_command_is_not_cut_short_if_only_it_ends_the_service(node, systemd, settings):
+    systemd.add("web", f"{settings}\nExecStop={HANGS}")
+    assert node.run("start", "web", "systemd").rc == 0
+    assert node.run("stop", "web", "systemd", timeout_ms=2_000).status == "timeout"
+    assert systemd.get("web.service", "SubState", "Unit") == "stop"
+
+
+def test_the_limit_is_never_raised(node, systemd):
+    add_script(systemd, IGNORES_TERM, "TimeoutStopSec=50ms\nSendSIGKILL=no")
+    assert node.run("start", "web", "systemd").rc == 0
+    reloads = systemd.reloads()
+    assert node.run("stop", "web", "systemd", timeout_ms=2_000).status == "timeout"
+    assert systemd.reloads() == reloads
+
+
+def test_the_advice_follows_the_limit_in_effect_but_not_our_drop_in(node, systemd, drop_ins):
+    def advice(name):
+        return [each.timeout for each in installed_catalog(node.root).advised_actions(Agent("systemd", "", name))][1]
+
+    for name, limit in (("usual", ""), ("short", "1500ms"), ("endless", "infinity"), ("edited", "5s")):
+        (drop_ins / f"{name}.service").write_text(f"[Service]\n{SLEEP}\n{limit and f'TimeoutStopSec={limit}'}\n")
+    (drop_ins / "edited.service.d").mkdir()
+    (drop_ins / "edited.service.d/override.conf").write_text("[Service]\nTimeoutStopSec=3min\n")
+    assert [advice(name) for name in ("usual", "short", "endless", "edited")] == ["100s", "12s", "300s", "190s"]
+    write_stop_limit(drop_ins, "edited.service", 1_000)
+    systemd.call("Reload")
+    assert isinstance(installed_catalog(node.root).stop_limit_ms(Agent("systemd", "", "edited")), AgentError)
 
 
 GENERATED = SURVIVORS["init script"][1]

@@ -209,22 +209,10 @@ def test_a_near_miss_is_still_taken_as_one(file):
     assert "did you mean 'params'?" in apply(file, f"{RESOURCE}    parameters: {{state: /a}}", 65)
 
 
-def test_operations_without_a_monitor_get_a_warning_unless_that_is_meant_or_old(file):
-    warning = "c.yaml:2: resources.x: no recurring monitor operation: x. Failures are not detected"
+def test_operations_without_a_monitor_get_one_unless_it_is_declined(file):
     only_start = f"{RESOURCE}    operations: {{start: {{timeout: 2min}}}}\n"
-    assert warning in apply(file, only_start)
-    assert "no recurring" not in apply(file, only_start.replace("2min", "3min"))
-    assert "no recurring" not in apply(file, f"{only_start}    monitor: 10s\n")
-    assert warning in apply(file, only_start)
-    apply(file, RESOURCE)
-    assert warning in apply(file, f"{RESOURCE}    operations: []\n")
-    apply(file, RESOURCE)
-    assert "no recurring" not in apply(file, f"{only_start}    monitor: false\n")
-
-
-def test_a_fence_device_needs_no_monitor_and_a_template_may_have_it(file):
-    template = f"{RESOURCE}    is-template: true\n  y: {{template: x, operations: {{start: {{timeout: 2min}}}}}}\n"
-    assert "no recurring" not in apply(file, template + DEVICE % "operations: {start: {timeout: 2min}}")
+    assert "monitor: interval 10s" in apply(file, only_start)
+    assert "monitor: interval 10s" not in apply(file, f"{only_start}    monitor: false\n".replace("x:", "y:"))
 
 
 def test_a_misplaced_default_is_sent_to_the_other_defaults(file):

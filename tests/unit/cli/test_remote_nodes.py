@@ -332,7 +332,7 @@ def test_a_remote_node_that_is_lost_with_its_connection_host_is_fenced_when_ever
 @pytest.mark.heavy_repeats
 @pytest.mark.parametrize(
     ("old", "new", "reason"),
-    [("r1 r2}", "r2}", "r1 cannot be fenced"), ("monitor: 10s", "operations: []", "has no monitor")],
+    [("r1 r2}", "r2}", "r1 cannot be fenced"), ("monitor: 10s", "monitor: false", "has no monitor")],
 )
 def test_a_remote_node_that_is_not_fenced_blocks_its_resources(root, old, new, reason):
     [outcome] = Stage(settled(root, CLUSTER.replace(old, new))).play(Fault(("r1",))).outcomes

@@ -33,6 +33,19 @@ def test_set_adds_changes_and_removes(file):
     assert operations(file, "a") == before
 
 
+@pytest.mark.parametrize("removed", ["stop", "stop.timeout"])
+def test_a_removed_timeout_becomes_the_advice_or_the_users_default(file, short_path, removed):
+    (units := short_path / "etc/systemd/system").mkdir(parents=True)
+    (units / "shop.service").touch()
+    ha("resource create x systemd:shop --op stop.timeout=5s")
+    ha(f"resource set x --unset-op {removed}")
+    assert found(file, "//*[@id='x']//op[@name='stop']/@timeout") == ["100s"]
+    apply(file, "defaults: {operation: {timeout: 10min}}")
+    ha(f"resource set x --unset-op {removed}")
+    ha("resource set x --op stop.on-fail=block")
+    assert found(file, "//*[@id='x']//op[@name='stop']/@timeout") == []
+
+
 def test_monitors_are_selected_by_role_or_interval(file):
     ha("resource create x Dummy --promotable --monitor 10s")
     ha("resource set x-clone --monitor 5s --op monitor:promoted.timeout=7s --op monitor.timeout=8s")
@@ -70,9 +83,10 @@ def test_a_new_check_brings_a_monitor_and_leaves_a_template_alone(file):
     apply(
         file, "resources: {t: {is-template: true, agent: Dummy}, x: {template: t}, y: {agent: Dummy, operations: []}}"
     )
+    ha("resource set y --unset-op monitor")
     for name, warning in (("x", "from 10s to 4s"), ("y", "adds a monitor with the interval 4s")):
         assert warning in ha(f"resource set {name} --meta check-tcp=127.0.0.1:1")
-    assert [operations(file, name)[0]["interval"] for name in "txy"] == ["10s", "4s", "4s"]
+    assert found(file, "//*[@id='t' or @id='x' or @id='y']//op[@name='monitor']/@interval") == ["10s", "4s", "4s"]
 
 
 def test_a_template_is_overridden_and_not_changed(file):
@@ -80,7 +94,7 @@ def test_a_template_is_overridden_and_not_changed(file):
         file, "resources: {t: {is-template: true, agent: Dummy, operations: {stop: {timeout: 9s}}}, x: {template: t}}"
     )
     ha("resource set x --op stop.on-fail=block")
-    assert operations(file, "t") == [{"name": "stop", "interval": "0s", "timeout": "9s"}]
+    assert operations(file, "t")[0] == {"name": "stop", "interval": "0s", "timeout": "9s"}
     assert operations(file) == [{"name": "stop", "interval": "0s", "timeout": "9s", "on-fail": "block"}]
 
 

@@ -45,6 +45,9 @@ class FakeAgents:
     def script(self, agent):
         return "$OCF_RESKEY_hidden $OCF_RESKEY_CRM_meta_web_flavour $OCF_RESKEY_CRM_meta_clone_max"
 
+    def stop_limit_ms(self, agent):
+        return None
+
     def command_to_disable(self, agent):
         return ""
 

@@ -36,6 +36,9 @@ class _Agents:
     def script(self, agent):
         return ""
 
+    def stop_limit_ms(self, agent):
+        return None
+
     def command_to_disable(self, agent):
         return ""
 
@@ -59,6 +62,11 @@ def applied(text, cib=None, *, is_partial=False):
     result = cib_of() if cib is None else copy.deepcopy(cib)
     result.replace(result[0], merged(text, cib, is_partial=is_partial).configuration)
     return result
+
+
+def as_written(text):
+    """Return a new CIB that has only what the YAML text says, without any advice."""
+    return cib_of("".join(map(xml, merge(read_form(dedent(text).encode(), "c.yaml"), cib_of()).configuration)))
 
 
 def refusal(text, cib=None):

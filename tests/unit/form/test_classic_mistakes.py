@@ -28,6 +28,9 @@ class AnyAgent:
     def script(self, agent):
         return ""
 
+    def stop_limit_ms(self, agent):
+        return None
+
     def command_to_disable(self, agent):
         return ""
 

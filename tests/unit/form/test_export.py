@@ -19,10 +19,10 @@ from ha.config.form.mistakes import FormError
 from ha.config.form.reading import read_form
 from ha.config.form.tree import form_of
 from ha.config.form.writing import export_text
-from tests.unit.form.samples import EVERYTHING, applied, cib_of, xml
+from tests.unit.form.samples import EVERYTHING, applied, as_written, cib_of, xml
 from tests.unit.form.test_reading import read
 
-CIB = applied(EVERYTHING)
+CIB = as_written(EVERYTHING)
 STATUS_TAGS = {"cib", *(element.get("name") for element in grammar("status.rng").iter(f"{RNG}element"))}
 
 
@@ -72,7 +72,7 @@ FOREIGN = """
 @pytest.mark.parametrize("cib", [CIB, cib_of(), cib_of(FOREIGN)], ids=["everything", "empty", "written by other tools"])
 def test_applying_the_export_changes_nothing(cib):
     assert xml(applied(export_text(cib), cib)) == xml(cib)
-    assert export_data(applied(export_text(cib))) == export_data(cib)
+    assert export_data(as_written(export_text(cib))) == export_data(cib)
 
 
 def test_the_export_of_a_simple_cluster_is_what_a_person_would_write():

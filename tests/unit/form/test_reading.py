@@ -10,7 +10,7 @@ from ha.config.form.merging import merge
 from ha.config.form.mistakes import FormError
 from ha.config.form.reading import MAX_FORM_BYTES, read_form
 from ha.config.form.writing import to_yaml
-from tests.unit.form.samples import EVERYTHING, applied, cib_of, refusal, xml
+from tests.unit.form.samples import EVERYTHING, applied, as_written, cib_of, refusal, xml
 
 
 def plain(node):
@@ -39,7 +39,7 @@ def read(data):
     ids=["crlf", "bom", "utf-16", "comments", "trailing tabs", "tabs at comments", "gbk", "markers", "no line end"],
 )
 def test_a_file_as_saved_gives_the_same_configuration(saved):
-    assert xml(merge(read_form(saved, "c.yaml"), cib_of()).configuration) == xml(applied(EVERYTHING)[0])
+    assert xml(merge(read_form(saved, "c.yaml"), cib_of()).configuration) == xml(as_written(EVERYTHING)[0])
 
 
 @pytest.mark.parametrize("word", ["on", "no", "010", "1.10", "0x1F", "1e3", "nULL", "True", "2030-01-01", "1:30"])

@@ -5,7 +5,7 @@ import pytest
 
 from ha.config.form.export import export_data
 from ha.config.form.writing import export_text
-from tests.unit.form.samples import applied, cib_of, refusal, xml
+from tests.unit.form.samples import applied, as_written, cib_of, refusal, xml
 
 CLUSTER = """
     nodes:
@@ -61,7 +61,7 @@ FOREIGN = {
 @pytest.mark.parametrize("cib", [applied(CLUSTER), *map(cib_of, FOREIGN.values())], ids=["own", *FOREIGN])
 def test_applying_the_export_changes_nothing(cib):
     assert xml(applied(export_text(cib), cib)) == xml(cib)
-    copy = applied(export_text(cib))
+    copy = as_written(export_text(cib))
     assert (export_data(copy), resources(copy)) == (export_data(cib), resources(cib))
     assert len(copy.findall(".//node")) == len(cib.findall(".//node"))
 
