@@ -15,9 +15,10 @@ from msgspec.structs import replace
 
 from ha.cib.language import checks, preflight
 from ha.cib.language.element import Element as Node
+from ha.cib.language.parse import parse
 from ha.cib.language.required_links import State, link_in_words
 from ha.cib.model.sections import configuration_of
-from ha.client import changes
+from ha.client import changes, temporary_moves
 from ha.client.constraints import Constraint, configured
 from ha.client.editing import failures, fence_guard, moves, references
 from ha.client.editing import restart as restarting
@@ -272,27 +273,66 @@ def _with_clone(holders: list[Node], resource: Resource, key: str) -> list[Node]
 
 
 @proposes
-def move(root: Root, name: str, node: str | None = None, *, lifetime: str | None = None) -> Proposal:
-    """Move a resource to `node`, or else away from its node, until `clear` or for `lifetime` (such as "1h").
+def move(root: Root, name: str, node: str | None = None, *, lifetime: str | None = None, pin: bool = False) -> Proposal:
+    """Move a resource to `node`, or else away from its node, by a constraint that `commit` removes afterwards.
+
+    The constraint stays if the resource would not stay without it, and the result's `notes` then say why. It also stays
+    for `lifetime` (such as "1h"), and until `clear` with `pin`, for a disabled resource, or if `commit` does not wait.
 
     Of a promotable resource the promoted role moves. A move that the cluster would not carry out is refused (113).
-    If a database's only replica can take over just in a switchover, a move without `node` also prefers that replica.
     """
+    if pin and lifetime is not None:
+        raise ClientError(Exit.USAGE, "a move cannot be both pinned and limited to a time")
     proposer = Proposer(root)
     editor = proposer.editor
-    resource, end = _placeable(editor, name), _end(lifetime)
+    resource, target = _placeable(editor, name), "" if node is None else editor.node(node)
+    source = "" if target else _node_to_leave(resource, name)
+    proposal = _propose_move(proposer, resource, name, source, target, _end(lifetime))
+    if pin or lifetime is not None or not changes.is_live():
+        return proposal
+    if _is_disabled(resource):
+        warning = f"{name} is disabled, so the constraint stays for its next start"
+        return replace(proposal, warnings=(*proposal.warnings, warning))
+    superseded = moves.moves_to(editor.reload(), _subject(resource, name), source) if source else []
+    after = parse(editor.cib.read())
+    return replace(proposal, move=temporary_moves.describe(proposer.before, after, name, source, target, superseded))
+
+
+def _node_to_leave(resource: Resource, name: str) -> str:
+    promoted = resource.top.promotable
+    here = moves.current_nodes(resource, promoted=promoted)
+    if len(here) != 1:
+        state = f"runs on {len(here)} nodes" if here else "is not promoted" if promoted else "is not running"
+        raise ClientError(Exit.USAGE, f"{name} {state}: ", "name the node to move it to")
+    return here[0]
+
+
+def _is_disabled(resource: Resource) -> bool:
+    return not view.running_nodes(resource) and all(map(view.disabled, view.primitives([resource])))
+
+
+def _propose_move(
+    proposer: Proposer, resource: Resource, name: str, source: str, target: str, end: str | None
+) -> Proposal:
+    """Write a preference for `target`, or else a ban from `source`. Refuse (113) if the resource would not arrive.
+
+    If a database's only replica can take over just in a switchover, a move without a target also prefers that replica.
+    """
+    editor = proposer.editor
     promoted, subject = resource.top.promotable, _subject(resource, name)
     here = moves.current_nodes(resource, promoted=promoted)
-    if node is None:
-        if len(here) != 1:
-            state = f"runs on {len(here)} nodes" if here else "is not promoted" if promoted else "is not running"
-            raise ClientError(Exit.USAGE, f"{name} {state}: ", "name the node to move it to")
-        moves.ban(editor, subject, here[0], promoted=promoted, end=end)
-        target = ""
-    else:
-        target = editor.node(node)
+    if target:
         moves.prefer(editor, subject, target, promoted=promoted, end=end)
-    if not here or not changes.is_live():
+    else:
+        moves.ban(editor, subject, source, promoted=promoted, end=end)
+    if not changes.is_live():
+        return proposer.propose()
+    parts = {each.xml_id for each in view.primitives([resource])}
+    if not here and parts & changes.hidden_resources(proposer.root, editor.cluster):
+        return proposer.propose()  # this user cannot see where it would run
+    if target and _is_disabled(resource):
+        if refusal := _why_unavailable(editor, name, target):
+            raise ClientError(Exit.UNSATISFIED, *refusal)
         return proposer.propose()
     proposal = proposer.propose(Goal("promoted" if promoted else "running", resource.id, target))
     if target in here or _arrives(proposal, resource, target):
@@ -319,18 +359,25 @@ def _why_no_move(editor: Editor, resource: Resource, name: str, target: str) -> 
     node = editor.cluster.node(target) if target else None
     if node is None:
         return f"no other node can take {name}; nothing was changed. ", f"For the reason, run: ha explain {name}"
-    if not view.is_there(node):
-        return f"cannot move {name} to {target}: the node is offline", ""
-    if node.standby or node.maintenance:
-        state = "standby" if node.standby else "maintenance"
-        text = f"cannot move {name} to {target}: the node is in {state}. "
-        if view.has_failed_admission(node):
-            return text, f"To end that, {view.standby_remedy(node)}"
-        return text, f"To end that, run: ha node online {target}"
+    if refusal := _why_unavailable(editor, name, target):
+        return refusal
     links = (link_on(part, node) for part in view.primitives([resource.outermost]))
     unfit = (link_in_words(wanted, link) for wanted, link in links if link and link.state is not State.UP)
     why = next((f": {words} there" for words in unfit), "")
     return f"cannot move {name} to {target}{why}", f"for the reason, run: ha explain {name} --node {target}"
+
+
+def _why_unavailable(editor: Editor, name: str, target: str) -> tuple[str, str] | None:
+    """Return the cause and the remedy if the node can take no resource at all."""
+    node = editor.cluster.node(target)
+    if node is None or not view.is_there(node):
+        return f"cannot move {name} to {target}: the node is offline", ""
+    if not (node.standby or node.maintenance):
+        return None
+    text = f"cannot move {name} to {target}: the node is in {'standby' if node.standby else 'maintenance'}. "
+    if view.has_failed_admission(node):
+        return text, f"To end that, {view.standby_remedy(node)}"
+    return text, f"To end that, run: ha node online {target}"
 
 
 @proposes

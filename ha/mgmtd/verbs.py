@@ -21,14 +21,20 @@ class OnNode(NoOptions):
 
 
 class MoveOptions(OnNode):
-    """Without `node`, the resource moves away from its node. `for` is a duration such as 1h."""
+    """Without `node`, the resource moves away from its node.
+
+    The constraint is removed afterwards, unless the resource would then move back. It stays for the duration `for`,
+    such as 1h, and until `clear` with `pin` or `wait=false`.
+    """
 
     lifetime: str | None = field(default=None, name="for")
+    pin: bool = False
 
 
-class BanOptions(MoveOptions):
+class BanOptions(OnNode):
     """Without `node`, the ban is for the resource's node. With `promoted`, only that role is banned."""
 
+    lifetime: str | None = field(default=None, name="for")
     promoted: bool = False
 
 
@@ -65,6 +71,8 @@ class Question(Struct, frozen=True):
     """The label of each value. The empty value leaves the option out."""
     nodes: Literal["none", "online", "all"] = "none"
     """The nodes that are further choices."""
+    switches: tuple[str, ...] = ()
+    """The choices that are no value of `option`, but name another option, which they set to true."""
 
 
 class MenuEntry(Struct, frozen=True):
@@ -95,15 +103,15 @@ class Verb(MenuEntry, frozen=True, kw_only=True):
     role: Role = Role.OPERATOR
 
 
-_FOR = Question(
-    "for", "For", {"": "Until cleared", "10min": "10 minutes", "1h": "1 hour", "8h": "8 hours", "24h": "24 hours"}
-)
+_DURATIONS = {"10min": "10 minutes", "1h": "1 hour", "8h": "8 hours", "24h": "24 hours"}
+_FOR = Question("for", "For", {"": "Until cleared", **_DURATIONS})
+_PINNED = Question("for", "Pin it", {"": "No", "pin": "Until cleared", **_DURATIONS}, switches=("pin",))
 
 VERBS = (
     Verb(
-        "resources", "move", "Move", "Move it to another node, until the move expires or is cleared.",
+        "resources", "move", "Move", "Move it to another node. A pin keeps it there.",
         planner="ha.client.resources:move", options=MoveOptions,
-        questions=(Question("node", "To node", {"": "Any other"}, "online"), _FOR),
+        questions=(Question("node", "To node", {"": "Any other"}, "online"), _PINNED),
     ),
     Verb(
         "resources", "ban", "Ban", "Keep it off a node, until the ban expires or is cleared.",

@@ -213,15 +213,25 @@ def restart(name: str, node: str | None, mode: Mode, root: Root) -> None:
 @_name
 @_node
 @_for
+@click.option("--pin", is_flag=True, help="Keep the constraint until `ha resource clear`.")
 @changing_verb
-def move(name: str, node: str | None, lifetime: str | None, mode: Mode, root: Root) -> None:
+def move(name: str, node: str | None, lifetime: str | None, pin: bool, mode: Mode, root: Root) -> None:
     """Move a resource to NODE, or away from its node.
 
-    The move is a constraint, which stays until `ha resource clear`. Without NODE it bans the present node, even if
-    that is later the only one left. Of a promotable resource, the promoted role moves.
+    A constraint prefers NODE, or bans the present node. It is removed afterwards, unless the resource would then move
+    back. With --pin, --for or --no-wait it stays. Of a promotable resource, the promoted role moves.
     """
-    what = f"{name} now prefers {node_key(node)}" if node else f"{name} is now banned from its node"
-    carry_out(root, resources.move(root, name, node, lifetime=lifetime), mode, f"{what}, {_until(name, lifetime)}")
+    proposal = resources.move(root, name, node, lifetime=lifetime, pin=pin)
+    is_temporary = proposal.move is not None and mode.wait
+    if is_temporary:
+        done = f"moving {name} to {node_key(node)}" if node else f"moving {name} away from its node"
+    else:
+        what = f"{name} now prefers {node_key(node)}" if node else f"{name} is now banned from its node"
+        done = f"{what}, {_until(name, lifetime)}"
+    with unwound_by_signals():
+        carry_out(root, proposal, mode, done)
+    if is_temporary and mode.dry_run:
+        terminal.line(f"Then the constraint would be removed, unless {name} would move back without it.")
 
 
 @click.command(epilog=examples("ha resource ban web n1", "ha resource ban db n1 --promoted --for 30min"))

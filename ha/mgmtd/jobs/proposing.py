@@ -43,7 +43,9 @@ def propose(root: Root, subject: Operation | Form, *, for_writing: bool) -> Inte
     proposal: Proposal | Intent = planner(root, subject.name, **subject.options, **purpose)
     if isinstance(proposal, Intent):
         return proposal
-    notes = (f"The transient attribute {each.name} of {each.node} is removed." for each in proposal.transient)
+    notes = [f"The transient attribute {each.name} of {each.node} is removed." for each in proposal.transient]
+    if proposal.move is not None and not for_writing:
+        notes.append(f"Then the constraint is removed, unless {proposal.move.resource} would move back without it.")
     return Intent(proposal, tuple(notes), awaits_stop=proposal.plan.awaits_stop)
 
 
