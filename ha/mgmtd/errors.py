@@ -14,6 +14,7 @@ from msgspec import Struct
 
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.outages.model import Harm, OutageRefused
 from ha.mgmtd.forms.model import FieldError
 
 log = logging.getLogger(__name__)
@@ -47,6 +48,8 @@ class Failure(Struct, frozen=True, omit_defaults=True):
     """A sentence for people."""
     fields: dict[str, str] = {}
     """For the values of a form: a sentence by the key of each refused field, and under "" one for the rest."""
+    refusals: tuple[Harm, ...] = ()
+    """For a change that is refused without `force`: the outages that it would cause."""
 
 
 class ApiError(Exception):
@@ -65,6 +68,9 @@ def from_client_error(error: ClientError) -> ApiError:
     found = ApiError(status, code, str(error))
     if isinstance(error, FieldError):
         found.failure = Failure(code, str(error), error.fields)
+    elif isinstance(error, OutageRefused):
+        cause = f"{error.text}To go ahead, repeat the request with force=true"
+        found.failure = Failure(code, cause, refusals=tuple(error.harms))
     return found
 
 

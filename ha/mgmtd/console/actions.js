@@ -6,7 +6,7 @@ import { request, url } from "./api.js";
 import { button, errorNotice, field, loading, notice, openDialog, prose, select } from "./components.js";
 import { fill, h } from "./dom.js";
 import { icon } from "./icons.js";
-import { consentTo, outcomeView, planView, remarksView } from "./plan.js";
+import { consentTo, outcomeView, planView, queryFor, remarksView } from "./plan.js";
 import { may, store } from "./store.js";
 
 /** Emits "changed" after each change that this page has made. Not every change shows in the status. */
@@ -17,8 +17,17 @@ function questionField({ option, label, choices, nodes }) {
   return field(label, select({ name: option }, [...Object.entries(choices), ...offered.map(({ name }) => [name, name])]));
 }
 
+/** Return the options that the user has chosen in the form of these questions. */
+function answersIn(form, questions = []) {
+  const chosen = questions.map(({ option, switches }) => {
+    const { value } = form.elements[option];
+    return switches.includes(value) ? [value, true] : [option, value];
+  });
+  return Object.fromEntries(chosen.filter(([, value]) => value));
+}
+
 class ActionDialog {
-  /** The options and the ETag of the plan on display. Only these are ever confirmed. */
+  /** The plan on display, with its options and its ETag. Only these are ever confirmed. */
   #planned = null;
   #planning = new AbortController();
 
@@ -43,12 +52,12 @@ class ActionDialog {
     this.#planning = new AbortController();
     const { signal } = this.#planning;
     const { method, path, view, ifMatch, acknowledgement, onRefused } = this.change;
-    const json = this.change.json ?? Object.fromEntries([...new FormData(this.form)].filter(([, value]) => value));
+    const json = this.change.json ?? answersIn(this.form, this.change.questions);
     this.confirm.disabled = true;
     fill(this.result, remark, loading("Planning…"));
     try {
       const { data, etag } = await request(method, `${path}?dry_run=true`, { json, ifMatch, signal });
-      this.#planned = { json, ifMatch: etag };
+      this.#planned = { plan: data, json, ifMatch: etag };
       fill(this.result, remark, view(data), consentTo(data, this.confirm, acknowledgement));
     } catch (error) {
       if (signal.aborted) return;
@@ -66,15 +75,17 @@ class ActionDialog {
     this.showControls(false);
     fill(this.result, loading("The cluster is carrying out the plan. Closing this dialog does not stop it."));
     try {
-      fill(this.result, outcomeView((await request(method, path, this.#planned)).data));
+      const { plan, ...confirmed } = this.#planned;
+      fill(this.result, outcomeView((await request(method, path + queryFor(plan), confirmed)).data, plan));
       changeEvents.dispatchEvent(new Event("changed"));
       onDone?.(this.dialog);
       if (this.dialog.open) this.dialog.addEventListener("close", () => onFinished?.());
       else onFinished?.();
     } catch (error) {
-      if (error.status === 412) {
+      if (error.status === 412 || error.answer?.refusals) {
         this.showControls(true);
-        await this.plan(notice("warning", "The configuration has changed in the meantime. Check the new plan."));
+        const what = error.status === 412 ? "configuration" : "cluster";
+        await this.plan(notice("warning", `The ${what} has changed in the meantime. Check the new plan.`));
       } else {
         fill(this.result, errorNotice(error, error.status ? "The action failed" : "The outcome is unknown"));
       }

@@ -41,9 +41,19 @@ function stepTable(label, steps) {
   return table(label, ["Step", "Action", "Resource", "Node"], steps.map(stepRow));
 }
 
-function warningsOf({ warnings = [], failed_checks: failed = [] }) {
+function alertNotice(title, items) {
+  return items.length > 0 && h("div", { role: "alert" }, notice("error", title, bullets(items)));
+}
+
+function refusalItem({ text, remedy }) {
+  return h("div", null, paragraph(text), remedy && paragraph(`Remedy: ${remedy}`));
+}
+
+function warningsOf({ warnings = [], failed_checks: failed = [], refusals = [] }) {
+  const harmless = failed.filter((text) => warnings.includes(text));
   return [
-    failed.length > 0 && h("div", { role: "alert" }, notice("error", "A check or a parameter was tried, and has failed", bullets(failed.map(prose)))),
+    alertNotice("Refused: this change would cause an outage", refusals.map(refusalItem)),
+    alertNotice("A check or a parameter was tried, and has failed", harmless.map(prose)),
     warnings.filter((text) => !failed.includes(text)).map(warningNotice),
   ];
 }
@@ -73,9 +83,15 @@ export function remarksView(plan) {
   return [warningsOf(plan), plan.notes.map(paragraph)];
 }
 
-/** Enable the button that confirms a plan. With a failed check or a `statement`, return the box to tick first. */
-export function consentTo({ failed_checks: failed = [] }, confirm, statement) {
-  const text = statement || (failed.length > 0 && "Make the change although this has failed, which can stop the service");
+/** Return the query with which a plan is carried out. `consentTo` has made the user agree to force a refused one. */
+export function queryFor({ refusals = [] }) {
+  return refusals.length > 0 ? "?force=true" : "";
+}
+
+/** Enable the button that confirms a plan. With a refusal, a failed check or a `statement`, return the box to tick first. */
+export function consentTo({ failed_checks: failed = [], refusals = [] }, confirm, statement) {
+  const text = (refusals.length > 0 && "Force the change, and accept this outage")
+    || statement || (failed.length > 0 && "Make the change although this has failed, which can stop the service");
   confirm.disabled = Boolean(text);
   return text && checkbox(text, h("input", { type: "checkbox", onchange: (event) => { confirm.disabled = !event.target.checked; } }));
 }
@@ -86,11 +102,12 @@ const OUTCOMES = {
   pending: ["info", "The change was made, and the cluster is still carrying it out"],
 };
 
-/** Return how a confirmed change ended, and where its resources are now. */
-export function outcomeView({ outcome, placements, failures }) {
+/** Return how a confirmed change ended, where its resources are now, and the notes that its `plan` did not have. */
+export function outcomeView({ outcome, placements, failures, notes }, plan) {
   const places = (nodes) => nodes.join(", ") || "stopped";
   const rows = placements.map(({ resource, before, after }) => [resource, places(before), places(after)]);
   return h("div", { class: "stack" },
     notice(...OUTCOMES[outcome], failures.map(paragraph)),
+    notes.filter((text) => !plan.notes.includes(text)).map(warningNotice),
     rows.length > 0 && table("Outcome", ["Resource", "Before", "Now"], rows));
 }

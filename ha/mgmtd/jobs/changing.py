@@ -39,8 +39,8 @@ class Changes:
     async def make(self, job: ChangeJob) -> Answer:
         """Make a change, and return its outcome.
 
-        If a restart or a deletion still awaits a stop at the job's timeout, the answer is `pending` and has no entity
-        tag, and the change goes on.
+        If a restart, a deletion or a move still has a write to make at the job's timeout, the answer is `pending` and
+        has no entity tag, and the change goes on.
         """
         answer: asyncio.Future[Answer] = asyncio.get_running_loop().create_future()
         task = asyncio.create_task(self._answer(job, answer))
@@ -67,7 +67,7 @@ class Changes:
                 while isinstance(message, Writing | Delayed):  # again if it lost a race with another writer
                     if isinstance(message, Delayed):
                         await writing.aclose()
-                    elif message.awaits_stop:
+                    elif message.outlasts_timeout:
                         pending = Answer(message.change, "")
                         timer = asyncio.get_running_loop().call_later(job.timeout_s, _offer, answer, pending)
                         answer.add_done_callback(lambda _, timer=timer: timer.cancel())  # type: ignore[misc]

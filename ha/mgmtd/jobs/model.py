@@ -7,6 +7,7 @@ from typing import Any, Literal
 
 from msgspec import Raw, Struct
 
+from ha.client.plan.harm import Harm
 from ha.client.plan.model import Difference, Step
 
 Tags = tuple[str, ...] | None
@@ -40,7 +41,9 @@ class Change(Struct, frozen=True, kw_only=True):
     failures: tuple[str, ...] = ()
     stopped: tuple[str, ...] = ()
     failed_checks: tuple[str, ...] = ()
-    """Those of `warnings` that report a new or changed check that fails or cannot run."""
+    """A sentence for each new or changed check that does not pass, and for parameters that the agent rejects."""
+    refusals: tuple[Harm, ...] = ()
+    """The outages that the change causes. Unless this is empty, only a request with `force` makes the change."""
 
 
 class Operation(Struct, frozen=True, tag=True):
@@ -78,6 +81,7 @@ class ChangeJob(Struct, frozen=True, tag=True):
     author: str
     wait: bool
     timeout_s: float
+    force: bool = False
 
 
 class ExportJob(Struct, frozen=True, tag=True):
@@ -109,8 +113,8 @@ class Writing(Struct, frozen=True, tag=True):
     """The change is planned, and its first write begins."""
 
     change: Change
-    awaits_stop: bool
-    """Resources must stop before the last write, as in a restart or a deletion."""
+    outlasts_timeout: bool
+    """The last write waits for the cluster, as in a restart, a deletion or a move."""
 
 
 class Delayed(Struct, frozen=True, tag=True):
@@ -118,7 +122,7 @@ class Delayed(Struct, frozen=True, tag=True):
 
 
 class Written(Struct, frozen=True, tag=True):
-    """The last write is committed, so the next change may begin."""
+    """The change is committed, so the next change may begin."""
 
 
 class Answer(Struct, frozen=True, tag=True):
@@ -154,6 +158,8 @@ class Refused(Struct, frozen=True, tag=True):
     fields: dict[str, str] = {}
     """Those of a FieldError."""
     remedy: str = ""
+    harms: tuple[Harm, ...] = ()
+    """Those of an OutageRefused."""
 
 
 Message = Writing | Delayed | Written | Answer | Exported | Document | Progress | Rehearsed | Refused

@@ -16,6 +16,7 @@ from typing import TypeVar
 import msgspec
 
 from ha.client.errors import ClientError
+from ha.client.outages.model import Assessment
 from ha.mgmtd.errors import ApiError
 from ha.mgmtd.forms.model import FieldError
 from ha.mgmtd.jobs.model import ChangeJob, Job, Message, Refused
@@ -46,6 +47,7 @@ class Child:
             raise ApiError(500, "internal", cause) from error
         message: Message = msgspec.json.decode(line, type=Message)
         if isinstance(message, Refused):
+            Assessment(message.harms).enforce()
             refusal = FieldError(message.fields) if message.fields else ClientError(message.code, message.text)
             raise refusal.quoting([message.remedy])
         return message

@@ -21,11 +21,12 @@ from lxml.etree import _Element as Element
 from msgspec.structs import replace
 
 from ha.client import changes
-from ha.client.check_trial import try_checks
 from ha.client.configuration import parse_form
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.exporting import masked_yaml
+from ha.client.outages.assessing import assess
+from ha.client.outages.model import Assessment, Harm, OutageRefused
 from ha.client.plan.changed_checks import with_secrets
 from ha.client.plan.model import Difference, Plan
 from ha.client.process.signals import unwound_by_signals
@@ -85,7 +86,8 @@ class Work:
         except ClientError as error:
             fields = error.fields if isinstance(error, FieldError) else {}
             masked = {key: self._masked(text) for key, text in fields.items()}
-            self._send(model.Refused(error.code, self._masked(str(error)), masked, self._masked(error.remedy)))
+            harms = tuple(error.harms) if isinstance(error, OutageRefused) else ()  # `_shown` has masked them
+            self._send(model.Refused(error.code, self._masked(str(error)), masked, self._masked(error.remedy), harms))
 
     def _read(self, job: PlanJob | model.ExportJob | model.ReadJob | model.RehearsalJob) -> Message:
         self._end_with_mgmtd()
@@ -134,13 +136,17 @@ class Work:
 
     def _commit(self, intent: Intent, job: ChangeJob) -> Change:
         shown = replace(self._shown(intent), outcome="pending")
-        self._send(model.Writing(shown, intent.awaits_stop))
+        Assessment(shown.refusals).enforce(job.force)
+        ends_move = intent.proposal.move is not None and job.wait  # that must not depend on the request's timeout
+        self._send(model.Writing(shown, intent.awaits_stop or ends_move))
+        timeout_s = changes.DEFAULT_TIMEOUT_S if ends_move else job.timeout_s
         plan = intent.proposal.plan
-        write = intent.act or (lambda: changes.write(self._root, plan))  # a stop may outlast the request's timeout
+        # A stop may outlast the request's timeout. The plan is assessed above, so nothing is tried twice.
+        write = intent.act or (lambda: changes.write(self._root, plan, force=True))
         try:
             result = commit(
                 self._root, replace(intent.proposal, plan=replace(plan, patch="")), wait=job.wait,
-                timeout_s=job.timeout_s, before=write, action=self._on_written, reviewed=True,
+                timeout_s=timeout_s, before=write, action=self._on_written, reviewed=True, force=True,
             )  # fmt: skip
         except ClientError as error:
             if not self._is_written:
@@ -196,15 +202,22 @@ class Work:
         return form
 
     def _shown(self, intent: Intent) -> Change:
-        """Return the plan for the caller, and try its checks. A route needs the same role to plan as to write."""
+        """Assess the plan, and return it for the caller. A route needs the same role to plan as to write.
+
+        A restart, a cleanup and a fencing are not assessed: their plan is never written, and their effect is asked for.
+        """
         plan = intent.proposal.plan
-        checks = try_checks(self._root, plan)
+        found = Assessment() if intent.act else assess(self._root, plan, transient=intent.proposal.transient)
         return Change(
             changed=not intent.proposal.is_empty, revision=plan.revision, steps=plan.steps, rests=plan.rests,
             differences=tuple(map(self._masked_difference, plan.differences)),
-            warnings=self._all_masked((*intent.proposal.warnings, *checks.warnings)),
-            failed_checks=self._all_masked(checks.failures), notes=self._about_failures(intent.notes),
+            warnings=self._all_masked((*intent.proposal.warnings, *found.warnings)),
+            failed_checks=self._all_masked(found.failed_checks), notes=self._about_failures(intent.notes),
+            refusals=tuple(map(self._masked_harm, found.harms)),
         )  # fmt: skip
+
+    def _masked_harm(self, harm: Harm) -> Harm:
+        return replace(harm, text=self._masked(harm.text), remedy=self._masked(harm.remedy))
 
     def _masked_difference(self, difference: Difference) -> Difference:
         """Mask copies of secrets: those of the CIB in the old values, and those of the request in the new ones."""

@@ -28,7 +28,9 @@ PLAN_ANSWERS = {
     412: ResponseSpec(Failure, description="The configuration has another ETag.", generate_examples=False),
     422: ResponseSpec(Failure, description="The configuration would be invalid.", generate_examples=False),
 }
+_REFUSED = "Refused, or another change is in progress. With `refusals`, it would cause an outage, and needs `force`."
 CHANGE_ANSWERS = PLAN_ANSWERS | {
+    409: ResponseSpec(Failure, description=_REFUSED, generate_examples=False),
     202: ResponseSpec(Change, description="Accepted; the cluster is still at work.", generate_examples=False),
 }
 
@@ -39,6 +41,7 @@ class Mode(Struct, frozen=True):
     dry_run: bool
     wait: bool
     timeout_s: int
+    force: bool
     if_match: str | None
     caller: str
 
@@ -48,10 +51,11 @@ async def _mode(
     dry_run: Annotated[bool, QueryParameter(description="Return the plan, and change nothing.")] = False,
     wait: Annotated[bool, QueryParameter(description="Wait until the cluster is idle.")] = True,
     timeout: Annotated[int, QueryParameter(ge=1, le=MAX_WAIT_S, description="Seconds to wait.")] = DEFAULT_WAIT_S,
+    force: Annotated[bool, QueryParameter(description="Make the change even if it causes an outage.")] = False,
     if_match: IfMatch = None,
 ) -> Mode:
-    refuse_other_parameters(request, "dry_run", "wait", "timeout")
-    return Mode(dry_run, wait, timeout, if_match, caller_of(request).name)
+    refuse_other_parameters(request, "dry_run", "wait", "timeout", "force")
+    return Mode(dry_run, wait, timeout, force, if_match, caller_of(request).name)
 
 
 MODE = {"mode": Provide(_mode)}
@@ -81,7 +85,8 @@ async def carry_out(changes: Changes, subject: Operation | Yaml, mode: Mode) -> 
     tags = tags_of(mode.if_match)
     if mode.dry_run:
         return response_of(await changes.plan(PlanJob(subject, tags)))
-    return response_of(await changes.make(ChangeJob(subject, tags, f"token {mode.caller}", mode.wait, mode.timeout_s)))
+    job = ChangeJob(subject, tags, f"token {mode.caller}", mode.wait, mode.timeout_s, mode.force)
+    return response_of(await changes.make(job))
 
 
 def response_of(answer: Answer) -> Response[Change]:

@@ -111,10 +111,39 @@ def test_a_failing_check_needs_a_tick_before_it_is_written(console, page):
         console.log_in(page, at="#/edit/resources/site")
         enter(page, {"check-tcp": f"127.0.0.1:{closed.getsockname()[1]}"})
         press(page, "Review")
-        expect(page.get_by_role("dialog").get_by_role("alert")).to_contain_text(re.compile("has failed.*site"))
+        expect(page.get_by_role("dialog").get_by_role("alert")).to_contain_text(re.compile("Refused.*site.*Remedy"))
         expect(button(page, "Confirm")).to_be_disabled()
-        page.get_by_label("Make the change although").check()
+        page.get_by_label("Force the change").check()
         expect(button(page, "Confirm")).to_be_enabled()
+
+
+def test_the_standby_of_a_services_last_node_must_be_forced(console, page):
+    console.ha("node", "standby", "n2", "n3")
+    console.log_in(page, "operator", at="#/nodes/n1")
+    choose_action(page, "Standby")
+    expect(page.get_by_role("dialog").get_by_role("alert")).to_contain_text(re.compile("Refused.*site.*Remedy"))
+    expect(button(page, "Confirm")).to_be_disabled()
+    page.get_by_label("Force the change").check()
+    confirm(page, "Refused")
+    assert "started" not in console.ha("resource", "list", "--node", "n1")
+    console.ha("node", "online", "n1", "n2", "n3")
+
+
+def test_a_move_says_why_its_constraint_stays_and_a_pin_is_asked_for(console, page):
+    console.ha("resource", "create", "homely", "Dummy")
+    console.ha("constraint", "location", "homely", "n1", "100")
+    console.log_in(page, "operator", at="#/resources/homely")
+    choose_action(page, "Move")
+    page.get_by_label("To node").select_option("n2")
+    expect(page.get_by_role("dialog")).to_contain_text(re.compile("starthomelyn2.*Then the constraint is removed"))
+    press(page, "Confirm")
+    expect(page.get_by_role("dialog")).to_contain_text("cli-prefer-homely stays, because")
+    press(page, "Close")
+    choose_action(page, "Move")
+    page.get_by_label("To node").select_option("n1")
+    page.get_by_label("Pin it").select_option(label="Until cleared")
+    confirm(page, "starthomelyn1")
+    assert "cli-prefer-homely" in console.ha("constraint", "list")
 
 
 def test_the_clusters_maintenance_is_set_in_the_form_and_ended_by_its_remedy(console, page):

@@ -64,9 +64,44 @@ def test_a_move_is_planned_then_made_once_and_attributed(api, cluster):
     moved = answer(api.post("/v1/resources/web/move", json={"node": "n3"}, headers=approved))
     assert moved["outcome"] == "done"
     assert {"resource": "web", "before": ["n1"], "after": ["n3"]} in moved["placements"]
+    assert any("cli-prefer-web stays" in each for each in moved["notes"]), "web prefers n1"
     assert "token alice" in cluster.run("n2", "ha", "config", "history").stdout
     assert answer(api.post("/v1/resources/web/clear", headers=approved), 412)["error"] == "stale"
     assert answer(api.post("/v1/resources/web/clear"))["differences"][0]["action"] == "delete"
+
+
+def test_a_move_that_outlasts_its_request_still_removes_its_constraint(api, cluster):
+    cluster.add_recorder("slow", stop_delay=3)
+    cluster.run("n1", "ha", "resource", "set", "slow", "--meta", "resource-stickiness=1")
+    home, other = cluster.where("slow")[0], next(node for node in ("n2", "n3") if node not in cluster.where("slow"))
+    assert answer(api.post("/v1/resources/slow/move?timeout=1", json={"node": other}), 202)["outcome"] == "pending"
+    wait_for(lambda: "cli-prefer-slow" not in stored(cluster), "the end of the move")
+    assert cluster.where("slow") == [other]
+    answer(api.post("/v1/resources/slow/move", json={"node": home, "pin": True}))
+    assert "cli-prefer-slow" in stored(cluster)
+
+
+@pytest.mark.parametrize(
+    ("method", "path", "body"),
+    [
+        ("POST", "/v1/nodes/n1/standby", None),
+        ("POST", "/v1/resources/web/ban", {"node": "n1"}),
+        ("POST", "/v1/forms/new/location", {"values": {"rsc": "web", "node": "n1", "score": "-INFINITY"}}),
+        ("PATCH", "/v1/config", {"constraints": [{"location": {"resource": "web", "node": "n1", "score": -100}}]}),
+    ],
+)  # fmt: skip
+def test_an_outage_is_refused_unless_it_is_forced(api, cluster, method, path, body):
+    cluster.run("n1", "ha", "node", "standby", "n2", "n3")
+    cluster.settle()
+    before = stored(cluster)
+    planned = answer(api.request(method, f"{path}?dry_run=true", json=body))["refusals"]
+    refused = answer(api.request(method, path, json=body), 409)
+    assert (refused["error"], refused["refusals"], stored(cluster)) == ("refused", planned, before)
+    assert any(each["code"] == "service-down" and "web" in each["subjects"] for each in planned)
+    assert "force=true" in refused["cause"]
+    forced = answer(api.request(method, f"{path}?force=true", json=body))
+    assert {"resource": "web", "before": ["n1"], "after": []} in forced["placements"]
+    cluster.run("n1", "ha", "node", "online", "n1", "n2", "n3")
 
 
 def test_concurrent_changes_all_take_effect(api, cluster):

@@ -23,11 +23,27 @@ Setting Status Step Suggestion Unchecked UnfencedPeer Violation WebForm Worker
 """Those of the releases from 0.2.0 to 0.5.0, with the routes of a playground."""
 
 
-@pytest.mark.filterwarnings("ignore::DeprecationWarning")  # Litestar announces changes for its next major version
-def test_the_schemas_of_earlier_releases_stay(short_path):
+pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning")  # Litestar announces its next major version
+
+
+@pytest.fixture
+def document(short_path):
     layout = Layout(str(short_path), ("n1",), "vm", {}, {})
     app = create_app(Node(layout.root("n1"), layout), Settings())
     (route,) = (each for each in app.routes if each.path == "/openapi.json")
-    schemas = json.loads(asyncio.run(route.route_handler_map["GET"][0].fn()))["components"]["schemas"]
+    return json.loads(asyncio.run(route.route_handler_map["GET"][0].fn()))
+
+
+def test_every_route_that_can_plan_a_change_can_force_it(document):
+    operations = [each for path in document["paths"].values() for each in path.values()]
+    names = [{parameter["name"] for parameter in each.get("parameters", ())} for each in operations]
+    assert {"force" in each for each in names if "dry_run" in each} == {True}
+    schemas = document["components"]["schemas"]
+    assert all("refusals" in schemas[name]["properties"] for name in ("Change", "Failure"))
+    assert "service-down" in schemas["Harm"]["properties"]["code"]["enum"]
+
+
+def test_the_schemas_of_earlier_releases_stay(document):
+    schemas = document["components"]["schemas"]
     assert set(RELEASED_SCHEMAS.split()) - set(schemas) == set()
     assert (list(schemas["Reason"]["properties"]), schemas["Reason"]["required"]) == (["text", "remedy"], ["text"])

@@ -8,7 +8,7 @@ import { request } from "../api.js";
 import { badge, button, errorNotice, loading, notice, openDialog, pageHeader } from "../components.js";
 import { fill, h, patch } from "../dom.js";
 import { count } from "../format.js";
-import { consentTo, outcomeView, planView } from "../plan.js";
+import { consentTo, outcomeView, planView, queryFor } from "../plan.js";
 import { may, store } from "../store.js";
 import { Editor } from "./editor.js";
 import { bullets } from "./parts.js";
@@ -113,16 +113,16 @@ class Edit {
     fill(this.messages);
     const warning = base !== this.base && notice("warning", "This plan can undo the other change", h("p", null, "Check each difference."));
     confirmIn("Apply this configuration?", (confirm) => [warning, planView(plan), consentTo(plan, confirm)], "Apply", "primary",
-      () => this.attempt("Applying, and waiting for the cluster…", () => this.apply(yaml, base.etag)));
+      () => this.attempt("Applying, and waiting for the cluster…", () => this.apply(yaml, base.etag, plan)));
   }
 
-  async apply(yaml, ifMatch) {
+  async apply(yaml, ifMatch, plan) {
     // No signal: leaving the view must not cut a write short.
-    const { data: change } = await request("PUT", "/v1/config", { yaml, ifMatch });
+    const { data: change } = await request("PUT", `/v1/config${queryFor(plan)}`, { yaml, ifMatch });
     if (draft?.text === yaml) draft = null;
     if (this.signal.aborted) return;
     const unread = await this.reload().catch((error) => errorNotice(error, "Cannot load the new configuration"));
-    this.say(outcomeView(change), unread);
+    this.say(outcomeView(change, plan), unread);
   }
 
   async showConflict() {
@@ -141,6 +141,10 @@ class Edit {
   }
 
   showFailure(error) {
+    if (error.answer?.refusals) {
+      this.say(errorNotice({ message: "The change would now cause an outage. Review the plan again." }, "Nothing was changed"));
+      return;
+    }
     if (error.code !== "invalid-configuration") {
       this.say(errorNotice(error));
       return;
