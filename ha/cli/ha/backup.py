@@ -68,9 +68,12 @@ def backup(file: Path, force: bool, dry_run: bool, root: Root) -> None:
 @click.option("--confirm", is_flag=True, help="Let the restored cluster start resources and fence nodes.")
 @click.option("--original-is-off", is_flag=True, help="Do not search the network for the original's nodes.")
 @_dry_run
+@force_option
 @_timeout
 @root_option
-def restore(file: Path | None, confirm: bool, original_is_off: bool, dry_run: bool, timeout: float, root: Root) -> None:
+def restore(
+    file: Path | None, confirm: bool, original_is_off: bool, dry_run: bool, force: bool, timeout: float, root: Root
+) -> None:
     """Make empty machines into the cluster that FILE holds.
 
     The machines need the nodes' addresses, and ssh (or HA_SSH) must reach them by the nodes' names. The command refuses
@@ -88,7 +91,7 @@ def restore(file: Path | None, confirm: bool, original_is_off: bool, dry_run: bo
         json_answer.add_fields(confirmed=False)
         terminal.line(f"No resource starts and no node is fenced until you run this on a node: {CONFIRM}")
         return
-    proposal, mode = restoring.confirmation(root), Mode(dry_run, wait=True, timeout_s=timeout)
+    proposal, mode = restoring.confirmation(root), Mode(dry_run, wait=True, timeout_s=timeout, force=force)
     json_answer.add_fields(confirmed=not dry_run)
     carry_out(root, proposal, mode, "the restore is confirmed", unchanged="no restore waits for confirmation")
 

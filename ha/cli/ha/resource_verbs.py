@@ -243,7 +243,7 @@ def move(name: str, node: str | None, lifetime: str | None, pin: bool, mode: Mod
 def ban(name: str, node: str | None, lifetime: str | None, promoted: bool, mode: Mode, root: Root) -> None:
     """Keep a resource off NODE, or off its present node.
 
-    The ban holds even if the resource can run nowhere else, until `ha resource clear`.
+    The ban holds until `ha resource clear`, even if the other nodes fail later.
     """
     proposal = resources.ban(root, name, node, lifetime=lifetime, promoted=promoted)
     where = node_key(node) if node else "its node"
