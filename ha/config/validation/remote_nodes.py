@@ -150,6 +150,13 @@ def meant_for_remote_nodes(configuration: Element, cluster_nodes: Sequence[str])
     """Return the primitives that location constraints confine to remote and guest nodes, or send there."""
     if next(defined_nodes(configuration), None) is None:
         return {}
+    if (cluster := read_placement(configuration, cluster_nodes)) is None:
+        return {}
+    return {each.xml_id: found for each in primitives(cluster.resources) if (found := _whereabouts(cluster, each))}
+
+
+def read_placement(configuration: Element, cluster_nodes: Sequence[str]) -> Cluster | None:
+    """Return the nodes, resources and constraints as the scheduler reads them, or None if it cannot."""
     assert isinstance(configuration, etree._Element)
     cib = etree.Element("cib")
     cib.append(copy.deepcopy(configuration))
@@ -161,11 +168,12 @@ def meant_for_remote_nodes(configuration: Element, cluster_nodes: Sequence[str])
         cluster = read(etree.tostring(cib), 0)
         read_constraints(cluster)
     except CibError:
-        return {}  # the check of the whole CIB reports why
-    return {each.xml_id: found for each in primitives(cluster.resources) if (found := _whereabouts(cluster, each))}
+        return None  # the check of the whole CIB reports why
+    return cluster
 
 
-def _whereabouts(cluster: Cluster, primitive: Resource) -> Whereabouts | None:
+def allowed_nodes(cluster: Cluster, primitive: Resource) -> dict[Node, int]:
+    """Return the nodes that the location constraints leave to a resource, with its scores there."""
     scores: dict[Node, int] = dict.fromkeys(cluster.nodes, 0) if cluster.symmetric else {}
     exclusive: set[Node] = set()
     for resource in {primitive.outermost, primitive.parent or primitive, *primitives([primitive.outermost])}:
@@ -174,7 +182,11 @@ def _whereabouts(cluster: Cluster, primitive: Resource) -> Whereabouts | None:
                 scores[place.node] = add(scores.get(place.node, 0), place.score)
                 if location.discovery is Discovery.EXCLUSIVE:
                     exclusive.add(place.node)
-    allowed = [node for node, score in scores.items() if score >= 0 and (node in exclusive or not exclusive)]
+    return {node: score for node, score in scores.items() if score >= 0 and (node in exclusive or not exclusive)}
+
+
+def _whereabouts(cluster: Cluster, primitive: Resource) -> Whereabouts | None:
+    allowed = allowed_nodes(cluster, primitive)
     if allowed and all(node.is_remote_kind for node in allowed):
         return "only"
-    return "preferably" if any(node.is_remote_kind and scores[node] > 0 for node in allowed) else None
+    return "preferably" if any(node.is_remote_kind and score > 0 for node, score in allowed.items()) else None

@@ -17,6 +17,7 @@ from ha.config.validation.checks import check_findings
 from ha.config.validation.conflicts import conflict_findings, taken_address_findings
 from ha.config.validation.constraints import colocated_tags, cyclic_orders, unused_templates
 from ha.config.validation.databases import database_findings
+from ha.config.validation.dlm import DlmFault, dlm_findings
 from ha.config.validation.durations import duration_findings
 from ha.config.validation.effects import effect_findings
 from ha.config.validation.finding import Finding
@@ -27,6 +28,7 @@ from ha.config.validation.outlets import outlet_findings
 from ha.config.validation.parameter_values import parameter_value_findings
 from ha.config.validation.parameters import agent_findings
 from ha.config.validation.preflight import preflight_findings
+from ha.config.validation.remote_addresses import remote_address_findings
 from ha.config.validation.remote_nodes import remote_node_findings
 from ha.config.validation.required_links import link_findings
 from ha.config.validation.tree import Tree
@@ -44,19 +46,23 @@ def validate(
     offline: bool = False,
     with_cycles: bool = True,
     node_addresses: Collection[str] = (),
+    dlm_fault: DlmFault | None = None,
 ) -> list[Finding]:
     """Return the findings for a `<configuration>` element.
 
     A mistake that the configuration `before` has too is only a warning, and is marked `existing`. `nodes` names cluster
     nodes that the CIB does not list yet. `offline` is for a CIB file: only unknown resources and bad values are errors.
     The search for order cycles is slow, so a caller that has made it already can turn off `with_cycles`.
-    `node_addresses` are those of the cluster's own traffic.
+    `node_addresses` are those of the cluster's own traffic. `dlm_fault` is asked only if a resource runs DLM, and never
+    `offline`.
     """
     nodes = tuple(nodes)
-    findings = list(_findings(configuration, catalog, nodes, before, with_cycles, node_addresses))
+    dlm_fault = None if offline else dlm_fault
+    findings = list(_findings(configuration, catalog, nodes, before, with_cycles, node_addresses, dlm_fault))
     existing: set[tuple[str, ...]] = set()
     if findings and before is not None:
-        existing = {each.identity for each in _findings(before, catalog, nodes, None, with_cycles, node_addresses)}
+        former = _findings(before, catalog, nodes, None, with_cycles, node_addresses, dlm_fault)
+        existing = {each.identity for each in former}
     weighed = []
     for finding in findings:
         if finding.identity in existing:
@@ -86,6 +92,7 @@ def _findings(
     before: Element | None,
     with_cycles: bool,
     node_addresses: Collection[str],
+    dlm_fault: DlmFault | None,
 ) -> Iterator[Finding]:
     tree = Tree(configuration)
     members = known_members(tree, nodes, before)
@@ -114,5 +121,7 @@ def _findings(
     yield from outlet_findings(tree, members)
     yield from database_findings(tree, members)
     yield from remote_node_findings(tree, members)
+    yield from remote_address_findings(tree, members)
+    yield from dlm_findings(tree, dlm_fault) if dlm_fault else ()
     unknown = {(each.element, each.key) for each in about_agents if each.kind == "parameter"}
     yield from (each for each in effect_findings(tree) if (each.element, each.key) not in unknown)

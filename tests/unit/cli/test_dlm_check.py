@@ -3,11 +3,13 @@
 
 import pytest
 
-from ha.client import check
+from ha.cib.model.document import Document
+from ha.client import check, configuration
 from ha.client.check import examination
 from ha.client.check.dlm import dlm_findings
 from ha.client.check.shared_result import takeover_threats
 from ha.client.check.watched_files import WatchedFiles
+from ha.client.errors import ClientError
 from ha.client.source.dlm import CONF, PID_FILE
 from ha.pe.view import view_of
 from tests.unit.cli.test_for_people import CIB, node
@@ -80,3 +82,23 @@ def test_every_status_has_the_warning_until_the_file_is_corrected(short_path, mo
     assert (found.severity, found.subjects) == ("warning", ("dlm", "n1"))
     write(root, CONF, "fence_all /bin/true\n")
     assert threats() == [] and WatchedFiles(root).stamp() != stamp
+
+
+def test_only_a_new_dlm_resource_is_refused_without_the_line(short_path):
+    root = node(short_path)
+    agent = "/usr/lib/ocf/resource.d/pacemaker/controld"
+    write(root, agent, "#!/bin/sh\n# $OCF_RESKEY_args\necho '<resource-agent/>'\n")
+    root.path(agent).chmod(0o755)
+
+    def compiled(cib, parameters=""):
+        text = f"resources: {{dlm: {{agent: 'ocf:pacemaker:controld', clone: true, params: {{{parameters}}}}}}}"
+        return configuration.compile_form(root, configuration.parse_form(text.encode(), "c.yaml"), cib, nodes=["n1"])
+
+    cib = Document.empty().root
+    with pytest.raises(ClientError, match=r"dlm_stonith needs Pacemaker.*write `fence_all \S*ha-dlm-fence`"):
+        compiled(cib)
+    compiled(cib, "args: --fence_all /bin/true")
+    write(root, CONF, "fence_all /bin/true\n")
+    cib.replace(cib[0], compiled(cib).configuration)
+    root.path(CONF).unlink()
+    assert "dlm_stonith" in "".join(compiled(cib).warnings)
