@@ -38,6 +38,7 @@ from ha.client.plan.sole_copies import doubtful_marks, keep_marks
 from ha.client.secrets import stored as stored_secrets
 from ha.client.secrets.declared import declared_secrets
 from ha.client.secrets.masked_cib import merge_remote
+from ha.client.source import dlm
 from ha.client.source.cluster_layer import node_addresses
 from ha.client.source.xml_input import read_stream
 from ha.config.agents import installed_catalog
@@ -49,7 +50,6 @@ from ha.config.form.merging import Merged
 from ha.config.form.reading import read_form
 from ha.config.form.tree import Form
 from ha.config.validation.finding import Finding
-from ha.config.validation.operations import omitted_monitors
 from ha.config.validation.validator import validate
 from ha.ipc.client import listens
 from ha.lib.masking import MASK
@@ -153,9 +153,9 @@ def merge_form(
         of_marks += [] if is_initial or offline else keep_marks(configuration_of(cib), merged.configuration)
         before, addresses = cib.find("configuration"), node_addresses(root)
         findings = validate(
-            merged.configuration, catalog, before, nodes=nodes, offline=offline, node_addresses=addresses
-        )
-        findings += omitted_monitors(merged.configuration, before)
+            merged.configuration, catalog, before, nodes=nodes, offline=offline, node_addresses=addresses,
+            dlm_fault=lambda: dlm.fence_fault(root),
+        )  # fmt: skip
     if is_initial and all(name in form.sections for name in EXPORTED_SECTIONS):
         findings = [msgspec.structs.replace(each, severity="warning") for each in findings]
     if form.is_remote and not for_writing:

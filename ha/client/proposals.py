@@ -175,12 +175,16 @@ class Proposer:
 
     def _check(self, configuration: Element) -> tuple[str, ...]:
         # Imported here, because verbs such as standby, stop and move validate nothing.
+        from ha.client.source import dlm
         from ha.client.source.cluster_layer import node_addresses
         from ha.config.validation.validator import validate
 
         before = self.before.find("configuration")
         offline, addresses = not changes.is_live(), node_addresses(self.root)
-        findings = validate(configuration, self.catalog, before, offline=offline, node_addresses=addresses)
+        findings = validate(
+            configuration, self.catalog, before, offline=offline, node_addresses=addresses,
+            dlm_fault=lambda: dlm.fence_fault(self.root),
+        )  # fmt: skip
         if errors := [each for each in findings if each.severity == "error"]:
             refusal = InvalidChange(Exit.CONFIGURATION, "\n".join(map(str, errors)))
             refusal.findings = errors

@@ -19,5 +19,7 @@ Each other module has the rules for one subject:
     conflicts                                an address, mount or service that has two owners
     outlets                                  an outlet of a fence device that two nodes share
     databases                                the node list of our two database agents
+    remote_addresses                         an address that a remote node could keep after its stop
+    dlm                                      DLM's fence program
     effects                                  settings that have no effect
 """

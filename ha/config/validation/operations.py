@@ -1,8 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Finds the operations that the scheduler ignores, wholly or in part, although they look as if they applied.
-
-It also finds the monitors that a file leaves out.
-"""
+"""Finds the operations that the scheduler ignores, wholly or in part, although they look as if they applied."""
 
 from __future__ import annotations
 
@@ -11,7 +8,6 @@ from collections.abc import Iterable, Iterator
 from ha.cib.language import tolerance
 from ha.cib.language.element import Element, attribute_values
 from ha.cib.language.values import interval_ms
-from ha.config.name_lists import listed
 from ha.config.remote_nodes import REMOTE
 from ha.config.validation.attributes import META, place_of
 from ha.config.validation.finding import Finding
@@ -46,32 +42,6 @@ def has_recurring_monitor(operations: Iterable[Element]) -> bool:
 
 def unmonitored_text(names: str) -> str:
     return f"no recurring monitor operation: {names}. Failures are not detected"
-
-
-def omitted_monitors(configuration: Element, before: Element | None) -> Iterator[Finding]:
-    """Yield one warning for the services that lose their monitor, or that are new and have only other operations.
-
-    `monitor: false` leaves a monitor with the interval 0, and so gets none. Nor does a new service with an empty list,
-    which is how an export shows one without operations.
-    """
-    services = _operations_of_services(configuration)
-    names = [name for name, ops in services.items() if all(op.get("name") != "monitor" for op in ops)]
-    old = _operations_of_services(before) if names and before is not None else {}
-    if names := [name for name in names if (has_recurring_monitor(old[name]) if name in old else services[name])]:
-        remedy = "`operations` is the complete list, so add `monitor: 10s`, or `monitor: false` if you want none"
-        yield Finding("warning", "no-effect", names[0], "operations", unmonitored_text(listed(names)), remedy=remedy)
-
-
-def _operations_of_services(configuration: Element) -> dict[str, list[Element]]:
-    """Return the operations of each primitive that is not a fence device, with those of its template."""
-    tree = Tree(configuration)
-    return {
-        label(each): [
-            op for holder in dict.fromkeys((each, tree.definition_of(each))) for op in tree.operations(holder)
-        ]
-        for each in tree.primitives
-        if tree.definition_of(each).get("class") != "stonith"
-    }
 
 
 def _tolerance_findings(tree: Tree, resource: Element, op: Element) -> Iterator[Finding]:
