@@ -18,7 +18,7 @@ from typing import NamedTuple
 
 from ha.client.drill.asking import Gap, run_jobs, unfit_nodes
 from ha.client.drill.supplies import Predecessors
-from ha.client.drill.tasks import agent_of, validation_meta
+from ha.client.drill.tasks import agent_of, meta_as_for_a_start
 from ha.client.errors import ClientError
 from ha.client.plan.harm import Harm
 from ha.client.plan.model import Step, configured_name
@@ -107,7 +107,7 @@ def _excuse(values: Sequence[str], of_predecessors: Mapping[str, Sequence[str]])
 
 
 def subject_of(part: Resource, node: Node) -> Subject:
-    meta = validation_meta(part, node)
+    meta = meta_as_for_a_start(part, node)
     timeout_ms = min(int(meta["timeout"]), MAX_VALIDATION_MS)
     return Subject(agent_of(part), parameters(part, node), meta, timeout_ms, may_run_unsealed=True)
 

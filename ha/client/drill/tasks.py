@@ -180,6 +180,14 @@ def validation_meta(part: Resource, node: Node) -> dict[str, str]:
     return {**part.meta, **own, "on_node": node.name, "crm_feature_set": FEATURE_SET}
 
 
+def meta_as_for_a_start(part: Resource, node: Node) -> dict[str, str]:
+    """Like `validation_meta`, with what the scheduler adds for a clone. Agents such as galera fail without that."""
+    of_clone: dict[str, str] = {}
+    if part.top.is_clone:
+        part.top.add_graph_meta(of_clone)
+    return validation_meta(part, node) | of_clone
+
+
 def _preflight(part: Resource) -> tuple[Preflight, str]:
     """Return the primitive's preflight. If it is invalid, return an empty one and the mistake."""
     own: dict[str, str] = {}  # not inherited from a group, whose members need different tests

@@ -11,7 +11,7 @@ from msgspec import Struct
 from ha.cib.language.history import NOT_RUNNING, UNIMPLEMENTED
 from ha.cib.language.node_names import node_key
 from ha.client.drill.tasks import VALIDATE as VALIDATE
-from ha.client.drill.tasks import agent_of, validation_meta
+from ha.client.drill.tasks import agent_of, meta_as_for_a_start
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.plan.model import configured_name
@@ -104,7 +104,7 @@ def obstacle_to_validation(part: Resource, node: Node) -> str:
 
 
 def _validation(part: Resource, node: Node) -> Validation:
-    meta = validation_meta(part, node)
+    meta = meta_as_for_a_start(part, node)
     return Validation(agent_of(part), int(meta["timeout"]), parameters(part, node), meta)
 
 

@@ -27,7 +27,9 @@ from ha.client.drill.trial_actions import VALIDATE, Action, Members, obstacle_to
 from ha.client.outages.model import Harm
 from ha.client.plan.model import Plan, configured_name
 from ha.config.name_lists import listed
+from ha.drill.model import Outcome
 from ha.lib.masking import MASK
+from ha.lrm.model import codes
 from ha.pe import view
 from ha.pe.core.configuration.operations import parameters
 from ha.pe.core.constraints.section import read_constraints
@@ -41,6 +43,8 @@ MAX_ROUND_S = 15
 BATCH = 16
 """So many calls are begun at a time, so that lrmd's queue stays short for the cluster's own actions."""
 FIRST_POLL_S, LAST_POLL_S = 0.01, 0.2
+_NEED_THEIR_DEFINITION = frozenset({"ocf:heartbeat:pgsqlms"})
+"""The agents whose validate-all looks the resource up in the CIB, so that it fails before the write."""
 
 
 class Call(NamedTuple):
@@ -58,11 +62,16 @@ def validate_new(root: Root, plan: Plan, wanted: Cluster, names: Iterable[str], 
     calls = additions.first_calls(names)
     if not will_write:
         outcomes = sealed_outcomes(root, [(each.node.name, subject_of(*each)) for each in calls])
-        calls = [x for x, end in zip(calls, outcomes, strict=True) if end.fate != "passed" and not end.refused_writes]
+        calls = [x for x, end in zip(calls, outcomes, strict=True) if _is_worth_repeating(end)]
     results = _call(root, wanted, calls)
     failed = [each for each in calls if _has_failed(results.get((each.part.xml_id, each.node.name)))]
     results |= _call(root, wanted, [other for each in failed for other in additions.other_calls(each)])
     return additions.report(calls, results)
+
+
+def _is_worth_repeating(sealed: Outcome) -> bool:
+    """Return False for a call that has passed in the sandbox, or that wanted to write."""
+    return sealed.fate != "passed" and not sealed.refused_writes and sealed.code != codes.ERR_PERM
 
 
 def _has_failed(action: Action | None) -> bool:
@@ -94,7 +103,7 @@ class Additions:
 
     def _places(self, name: str, nodes: Iterable[str]) -> list[Call]:
         part = self._instances[name][0]
-        if part.is_bundled or part.is_remote_connection:
+        if part.is_bundled or part.is_remote_connection or view.agent_name(part) in _NEED_THEIR_DEFINITION:
             return []
         usable = (node for node in self._wanted.nodes if node.name in nodes and not obstacle_to_validation(part, node))
         return [Call(part, node) for node in usable if not _has_unknown_secret(parameters(part, node))]

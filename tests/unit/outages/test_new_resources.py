@@ -47,6 +47,19 @@ def test_valid_parameters_cost_one_call(node):
     assert assessed(node, f'<clone id="all">{NEW}</clone>') == Assessment() and len(node.calls) == 1
 
 
+def test_the_agent_learns_that_it_is_promotable(node):
+    calls = []
+    node.on_request = lambda request: calls.extend(getattr(request, "validations", ()))
+    meta = '<meta_attributes id="m"><nvpair id="p" name="promotable" value="true"/></meta_attributes>'
+    assessed(node, f'<clone id="all">{meta}{NEW}</clone>')
+    assert calls[0].meta["CRM_meta_master_max"] == calls[0].meta["CRM_meta_clone_node_max"] == "1"
+
+
+@pytest.mark.parametrize("agent", ["nginx", "pgsqlms"])
+def test_an_agent_that_would_reject_correct_parameters_is_not_asked(node, agent):
+    assert assessed(node, NEW.replace("Dummy", agent).replace("pacemaker", "heartbeat")) == Assessment()
+
+
 def test_one_node_that_accepts_them_is_enough(node):
     node.exit_codes = {f"validate-all new {name}": 5 for name in ("n1", "n2")}
     found = assessed(node, NEW, constraint='<rsc_location id="l" rsc="new" node="n1" score="100"/>')
@@ -79,7 +92,12 @@ def test_a_renamed_resource_is_not_new(node):
 
 @pytest.mark.parametrize(
     ("sealed", "is_refused"),
-    [(Outcome("passed"), False), (Outcome("failed", refused_writes=1), False), (Outcome("failed"), True)],
+    [
+        (Outcome("passed"), False),
+        (Outcome("failed", refused_writes=1), False),
+        (Outcome("failed", code=4), False),
+        (Outcome("failed"), True),
+    ],
 )
 def test_a_dry_run_leaves_the_sandbox_only_to_confirm_a_failure(node, monkeypatch, sealed, is_refused):
     monkeypatch.setattr(new_resources, "sealed_outcomes", lambda _, calls: [sealed] * len(calls))
