@@ -50,7 +50,7 @@ def replace_power_switch_by_sbd(cluster):
     cluster.run_on_all("systemctl daemon-reload && systemctl start sbd")
     with cluster.disturbing(*cluster.nodes):
         cluster.run(ALPHA, f"ha fencing add disk fence_sbd pcmk_host_map='{SWAPPED}'")
-        cluster.run(ALPHA, "ha fencing delete power")
+        cluster.run(ALPHA, "ha fencing delete power --force")
 
 
 @pytest.mark.cluster(is_spoiled_after=True)

@@ -151,7 +151,9 @@ class Trial:
             self.c.run(node, *self.changes.interruption())
             self.c.settle()
         before = len(self.c.events())
-        applied = self.c.run(self.chance.choice(self.c.layout.nodes), "ha", "apply", str(self.file), check=False)
+        applied = self.c.run(
+            self.chance.choice(self.c.layout.nodes), "ha", "apply", "--force", str(self.file), check=False
+        )
         seen = [event for event in self.c.events()[before:] if event.action in {"start", "stop"}]
         done = Counter((event.resource, event.action, event.node) for event in seen)
         if interrupted:

@@ -234,7 +234,7 @@ def standby(trouble: Trouble) -> None:
     node = trouble.victim()
     trouble.record(f"standby of {node}")
     trouble.corrections.append(partial(trouble.ha, f"node online {node}"))
-    trouble.ha(f"node standby {node}")
+    trouble.ha(f"node standby {node} --force")
 
 
 def roll(trouble: Trouble) -> None:
