@@ -2,7 +2,7 @@
 """The entry point of every command: `[project.scripts]` names `ha.cli.entry:COMMAND`, with `_` for `-`.
 
 It gives all commands the same behaviour: UTF-8 streams, a quiet end of `crm_mon -1 | head -1`, and no traceback after
-Ctrl-C.
+Ctrl-C, or if a file or a standard stream cannot be used.
 
 A command imports only what it uses. On a running node, `ha.toolsd` forks the common commands with their modules
 already loaded. It keeps all these modules in memory, so the commands that it serves must not import click, rich or
@@ -54,6 +54,7 @@ def __getattr__(name: str) -> Main:
         raise AttributeError(name)
 
     def command() -> NoReturn:
+        _open_closed_streams()
         use_utf8_streams()
         try:
             _exit_now(enter(name))
@@ -61,6 +62,19 @@ def __getattr__(name: str) -> Main:
             gc.freeze()  # after SystemExit, the interpreter's shutdown would search all loaded code for garbage
 
     return command
+
+
+def _open_closed_streams() -> None:
+    """Put /dev/null in the place of each standard stream that the caller has closed.
+
+    Python leaves such a stream as None, and its descriptor would go to the next file or socket that is opened.
+    """
+    for name, mode in (("stdin", "r"), ("stdout", "w"), ("stderr", "w")):
+        if getattr(sys, name) is None:
+            stream = open(os.devnull, mode)  # noqa: SIM115 (it gets the lowest free descriptor, and stays open)
+            os.set_inheritable(stream.fileno(), True)
+            setattr(sys, name, stream)
+            setattr(sys, f"__{name}__", stream)
 
 
 def enter(name: str) -> int:
@@ -75,6 +89,8 @@ def enter(name: str) -> int:
             sys.stderr.flush()
     except BrokenPipeError:
         return 128 + signal.SIGPIPE  # the reader has closed the pipe
+    except OSError as error:
+        return _fail_in_system(name, error)
     except KeyboardInterrupt:
         return 128 + signal.SIGINT
 
@@ -99,6 +115,10 @@ def _run(name: str) -> int:
         return main() or 0
     except ClientError as error:
         return _fail(name, error)
+    except BrokenPipeError:
+        raise
+    except OSError as error:
+        return _fail_in_system(name, error)  # here, so that it becomes a part of the JSON
     except UnicodeEncodeError as error:  # a variable that the command reads, or a path that it must send
         given = (*sys.argv[1:], *os.environ.values())
         if not any(not is_text(each) and each in error.object for each in given):
@@ -122,6 +142,31 @@ def _not_utf8(name: str) -> str | None:
 def _refuse(name: str, culprit: str) -> int:
     code = USAGE_STATUS.get(name, Exit.USAGE)
     return _fail(name, ClientError(code, f"{culprit} is not valid UTF-8: ", "set the terminal or the script to UTF-8"))
+
+
+def _fail_in_system(name: str, error: OSError) -> int:
+    """Report an error of the operating system that the command has not handled, and return the exit code."""
+    subject = "cannot write the output" if _discard_unwritable_output() else error.filename
+    cause = error.strerror or str(error)
+    code = Exit.NO_PERMISSION if isinstance(error, PermissionError) else Exit.IO_ERROR
+    try:
+        _fail(name, ClientError(code, f"{subject}: {cause}" if subject else cause))
+    except OSError:  # standard error fails too, so only the exit code can report it
+        _discard_unwritable_output()
+    return code
+
+
+def _discard_unwritable_output() -> bool:
+    """Redirect each output stream that cannot be flushed to /dev/null. Return True if there was one."""
+    has_failed = False
+    for stream in (sys.stdout, sys.stderr):
+        try:
+            stream.flush()
+        except OSError:
+            has_failed = True
+            with open(os.devnull, "wb") as null:
+                os.dup2(null.fileno(), stream.fileno())
+    return has_failed
 
 
 def _fail(name: str, error: ClientError) -> int:

@@ -11,6 +11,7 @@
 #define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -148,6 +149,9 @@ static int served(int count, char **arguments)
     const char *wish = getenv("HA_TOOLSD");
     if (wish && strcmp(wish, "off") == 0)
         return NOT_DONE;
+    for (int stream = STDIN_FILENO; stream <= STDERR_FILENO; stream++)
+        if (fcntl(stream, F_GETFD) < 0)
+            return NOT_DONE; /* the connection would take this closed stream's place, and receive its output */
     int connection = dial();
     if (connection < 0)
         return NOT_DONE;

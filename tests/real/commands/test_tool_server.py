@@ -126,6 +126,14 @@ def test_a_served_call_behaves_like_a_direct_one(node: dict[str, str], command: 
     assert (served.returncode, served.stdout, served.stderr) == (alone.returncode, alone.stdout, alone.stderr)
 
 
+@pytest.mark.parametrize(("redirection", "code"), [(">&-", 0), (">/dev/full", Exit.IO_ERROR)])
+def test_an_unusable_standard_output_gives_the_right_exit_code(
+    node: dict[str, str], redirection: str, code: int
+) -> None:
+    line = f"{BIN / 'crm_error'} 1 {redirection}"
+    assert subprocess.run(line, shell=True, env=node, timeout=60, check=False).returncode == code
+
+
 def test_a_served_call_inherits_the_callers_context(node: dict[str, str], tmp_path: Path) -> None:
     """The context is the working directory, standard input, umask and environment."""
     cib = call(node, "cibadmin", "-Q").stdout
