@@ -4,6 +4,7 @@
 import pytest
 
 from ha.cli.compat import crm_node, stonith_admin
+from ha.client import nodes
 from ha.client.errors import ClientError
 from ha.client.fencing import requests
 from ha.root import Root
@@ -25,7 +26,7 @@ def test_crm_node_removes_no_node(file):
     assert crm_node.main(["--force", "--remove", "n2"]) == 3
 
 
-@pytest.mark.parametrize("call", [requests.fence, requests.confirm, requests.drill])
+@pytest.mark.parametrize("call", [requests.fence, requests.confirm, requests.drill, nodes.add, nodes.delete])
 def test_the_python_api_refuses(file, call):
     with pytest.raises(ClientError) as refusal:
         call(Root.choose(), "n2")

@@ -57,6 +57,8 @@ def run(line):
     ("elsewhere", "here", "trace"),
     [
         ("crm_resource --ban -r web -N n2", "crm_resource --clear -r web", b"cli-ban"),
+        ("crm_resource --ban -r web -N n2", "ha resource clear web", b"cli-ban"),
+        ("crm_attribute -N n2 -n standby -v on", "ha node online n2", b'name="standby"'),
         ("crm_resource -r web -p fake -v fresh", "crm_resource -r web --delete-parameter fake", b"fresh"),
         ("crm_attribute -n site -v fresh", "crm_attribute -n site --delete", b"fresh"),
         ("crm_ticket -t a --set-attr site -v fresh", "crm_ticket -t a --delete-attr site", b"fresh"),
