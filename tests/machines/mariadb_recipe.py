@@ -17,7 +17,7 @@ from tests.real.support.recipes import Reader, section
 PAGE = "mariadb.md"
 ADDRESS = "192.0.2.101"
 AGENT = "/usr/lib/ha/share/heartbeat/resource.d/ocf/heartbeat/MariaDBReplication"
-SWITCHOVER = ("ha resource move mariadb {node}", "ha resource clear mariadb")
+SWITCHOVER = "ha resource move mariadb {node}"
 FILES = {"my.cnf": ">/etc/mysql/mariadb.conf.d/90-cluster.cnf", "sql": ">accounts.sql"}
 ACCOUNT = f"""CREATE DATABASE shop; USE shop; {TABLE};
 CREATE USER client@'%' IDENTIFIED BY 'secret'; GRANT SELECT, INSERT ON shop.* TO client@'%'"""

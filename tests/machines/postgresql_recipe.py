@@ -18,7 +18,7 @@ EXAMPLE = REPOSITORY / "docs/examples/postgresql-replicated.yaml"
 ADDRESS = "192.0.2.200"
 AGENT = "/usr/lib/ha/share/heartbeat/resource.d/ocf/heartbeat/PostgreSQL"
 PROGRAMS = "/usr/lib/postgresql/15/bin"
-SWITCHOVER = ("ha resource move postgresql {node}", "ha resource clear postgresql")
+SWITCHOVER = "ha resource move postgresql {node}"
 ACCOUNT = f"CREATE ROLE client LOGIN PASSWORD 'secret'; {TABLE}; GRANT ALL ON numbers TO client"
 CAUGHT_UP = "100"
 

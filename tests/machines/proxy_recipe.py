@@ -26,7 +26,7 @@ ANSWER_TIMEOUT_S = 8
 ROLL_TIMEOUT_S = 600
 """The limit for the page's commands, of which the roll takes longest."""
 BACKEND = (f"{NET}.{SWITCH_NUMBER}", 8080)
-SWITCHOVER = f"ha resource move {RESOURCE} && ha resource clear {RESOURCE}"
+SWITCHOVER = f"ha resource move {RESOURCE}"
 SWITCHOVER_IN_PACEMAKER = f"crm_resource -r {RESOURCE} --move && crm_resource --wait && crm_resource -r {RESOURCE} -U"
 _FILES = {"nginx": ">/etc/nginx/sites-available/default", "haproxy": ">>/etc/haproxy/haproxy.cfg"}
 _BACKENDS = dict.fromkeys(("192.0.2.21", "192.0.2.22"), BACKEND[0])

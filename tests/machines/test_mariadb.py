@@ -142,7 +142,7 @@ def await_event_on(cluster: Cluster, primary: str) -> None:
 
 
 def move(cluster: Cluster, node: str) -> None:
-    cluster.run(node, " && ".join(recipe.SWITCHOVER).format(node=node))
+    cluster.run(node, recipe.SWITCHOVER.format(node=node))
     assert await_healthy(cluster) == node
 
 
@@ -318,7 +318,7 @@ def test_a_broken_replica_is_reported_and_copied_again() -> None:
         assert await_healthy(cluster) == primary
         await_no_warning(cluster)
 
-        cluster.run(broken, f"ha resource move mariadb {broken} && ha resource clear mariadb")
+        cluster.run(broken, f"ha resource move mariadb {broken}")
         assert await_healthy(cluster) == broken
         with client.measuring("crash of the server"):
             cluster.run(broken, KILL_SERVER)
@@ -579,5 +579,5 @@ def test_the_example_of_release_0_3_works_and_moves_to_the_new_one_as_the_change
         with losing_no_write(cluster):
             _, successor, _ = roles(cluster)
             assert query(cluster, successor, "SELECT MIN(number) FROM shop.numbers") == "-1"
-            cluster.run("n1", f"ha resource move mariadb {successor} && ha resource clear mariadb")
+            cluster.run("n1", f"ha resource move mariadb {successor}")
         await_no_warning(cluster)

@@ -73,7 +73,7 @@ class Story:
     def serve_from(self, node):
         if self.client.await_page() != self.machine_of[node]:
             with self.moving():
-                self.run(f"ha resource move web {node} && ha resource clear web")
+                self.run(f"ha resource move web {node}")
 
     def add(self, node, *, is_fenced=True):
         self.cluster.to_be_fenced += [node] * is_fenced

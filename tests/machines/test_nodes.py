@@ -43,7 +43,7 @@ def add_and_delete_a_node(cluster, layer):
     cluster.check_services()
 
     with cluster.disturbing(cluster.group_node()):
-        cluster.run("n1", "ha resource move store n4 && ha resource clear store")
+        cluster.run("n1", "ha resource move store n4")
     assert cluster.group_node() == "n4"
     with cluster.disturbing("n4"):
         cluster.run("n4", "systemctl disable --now heartbeat")

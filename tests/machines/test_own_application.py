@@ -73,7 +73,7 @@ def test_from_the_readme_to_the_next_version_of_an_application():
         # A version that cannot start leaves the old one in service.
         with cluster.disturbing(*cluster.nodes):
             failed = cluster.run(first, f"ln -sfn missing /opt/shop/current && ! ha resource move shop {first}")
-            cluster.run(first, "ha resource clear shop && ln -sfn 1 /opt/shop/current && ha resource cleanup shop")
+            cluster.run(first, "ln -sfn 1 /opt/shop/current && ha resource cleanup shop")
         assert f"start of shop-server failed on {first}" in failed
         (fallback,) = cluster.hosts_of("shop.service")
         assert fallback != first

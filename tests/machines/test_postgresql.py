@@ -325,7 +325,7 @@ def test_the_example_of_release_0_3_moves_to_the_new_one_as_the_changelog_says(t
         cluster.run(primary, f"ha-postgresql setup {' '.join(others(cluster, primary))}")
         recipe.reader(cluster).follow(between(ADD, CONNECT))
         successor = others(cluster, await_healthy(cluster))[0]
-        cluster.run("n1", f"ha resource move postgresql {successor} && ha resource clear postgresql")
+        cluster.run("n1", f"ha resource move postgresql {successor}")
         assert await_healthy(cluster) == successor
         assert query(cluster, successor, "SELECT number FROM numbers") == "-1"
         await_no_warning(cluster)
@@ -355,7 +355,7 @@ def test_a_database_of_the_last_release_is_upgraded_and_survives_its_administrat
             cluster.run(name, INSTALL, 3 * TIMEOUT_S)
             cluster.settle()
             successor = others(cluster, await_healthy(cluster))[0]
-            cluster.run(name, " && ".join(recipe.SWITCHOVER).format(node=successor))
+            cluster.run(name, recipe.SWITCHOVER.format(node=successor))
             assert await_healthy(cluster) == successor
 
         first = await_healthy(cluster)
@@ -364,7 +364,7 @@ def test_a_database_of_the_last_release_is_upgraded_and_survives_its_administrat
         await_problem(cluster, first, remedy)
         await_problem(cluster, first, f"degraded on {others(cluster, first)[0]}")
         first = others(cluster, first)[0]
-        cluster.run(first, " && ".join(recipe.SWITCHOVER).format(node=first))
+        cluster.run(first, recipe.SWITCHOVER.format(node=first))
         assert await_healthy(cluster) == first
         query(cluster, first, remedy)
         wait_until(lambda: remedy not in str(cluster.status(first)["problems"]), TIMEOUT_S, every=2, what="no warning")

@@ -96,7 +96,7 @@ def run_job(cluster: Cluster, redirection: str) -> None:
 
 def switch_to(cluster: Cluster, node: str) -> None:
     if await_healthy(cluster) != node:
-        cluster.run(node, " && ".join(recipe.SWITCHOVER).format(node=node))
+        cluster.run(node, recipe.SWITCHOVER.format(node=node))
         assert await_healthy(cluster) == node
 
 

@@ -37,7 +37,7 @@ def postmasters(cluster: Cluster) -> list[str]:
 
 
 def switch_over(cluster: Cluster, node: str) -> None:
-    cluster.run(node, " && ".join(recipe.SWITCHOVER).format(node=node))
+    cluster.run(node, recipe.SWITCHOVER.format(node=node))
     assert await_healthy(cluster) == node
 
 

@@ -63,7 +63,7 @@ def set_password(password: str) -> Step:
 
 SCORE = f"crm_attribute --promotion db --node {STANDBY} --update"
 PAGE = "/var/www/html/index.html"
-FAIL_A_START = f"touch /run/refuse; ! ha resource move mailer {STANDBY} && ha resource clear mailer"
+FAIL_A_START = f"touch /run/refuse; ! ha resource move mailer {STANDBY}"
 AFTER_RECOVERY = f"crm_resource --wait && {REMEDY}"
 ROUNDS = [
     Round([  # The background alone finds these, and ends their warnings.

@@ -27,7 +27,7 @@ def test_a_resource_moves_on_request_but_not_during_a_cluster_stop(cluster):
     cluster.add_recorder("web")
     ha(cluster, "resource move web N2")
     assert cluster.where("web") == ["n2"]
-    ha(cluster, "resource clear web")
+    assert "has no move or ban" in ha(cluster, "resource clear web")
     ha(cluster, "node standby n3")
     assert "n3: the node is in standby" in ha(cluster, "resource move web n3", 113)
     ha(cluster, "resource restart web")
