@@ -11,6 +11,7 @@ import contextlib
 import os
 import re
 import sys
+import time
 from collections.abc import Iterator, Sequence
 
 from lxml import etree
@@ -32,12 +33,19 @@ from ha.client.exit_codes import Exit, words
 from ha.client.source.access import marked_lines
 from ha.client.source.checksums import on_disk_sum, versioned_sum
 from ha.client.source.cib import CibSource, open_cib, places
+from ha.client.source.cib_choice import chosen_file
+from ha.client.source.crmd_state import crmd_state
 from ha.client.source.xml_input import STANDARD_INPUT, parsed, read_argument, read_file
 from ha.lib.escaping import printable
+from ha.pe.model.document import CibError
 from ha.root import Root
 
 PROGRAM = "cibadmin"
 LONE_ATTRIBUTE_API = 42
+STALE = (
+    "this node is starting and has no quorum, so its CIB may lack changes that other nodes have, and its status dates "
+    "from before the start. Start the other nodes, and query again"
+)
 
 OPERATIONS: dict[str, Operation] = {
     "create": "create",
@@ -94,7 +102,7 @@ def parser() -> ToolParser:
         "-e", "--node-path", action="store_true", help="with --query --xpath: print the paths of the matches"
     )
     how.add_argument("-f", "--force", action="store_true")
-    how.add_argument("-l", "--local", action="store_true", help="read this node's copy (always the case)")
+    how.add_argument("-l", "--local", action="store_true", help="do not warn that this node's copy may be old")
     how.add_argument("-s", "--sync-call", "--blank", action="store_true", help=HIDDEN)
     how.add_argument("-t", "--timeout", type=_seconds, metavar="SECONDS")
     how.add_argument("-b", "--no-bcast", action="store_true", help=HIDDEN)
@@ -153,7 +161,11 @@ def run_command(order: str, options: argparse.Namespace) -> Result:
         raise ClientError(Exit.USAGE, f"--{order} needs XML: --xml-text, --xml-file or --xml-pipe")
     if order.startswith("md5_sum") and xml is not None:
         return checksum(order, xml)
-    cib = open_cib(Root.choose(options.root), PROGRAM, options.timeout and options.timeout * 1000)
+    root = Root.choose(options.root)
+    cib = open_cib(root, PROGRAM, options.timeout and options.timeout * 1000)
+    # pcs passes --local, and would read the warning as a part of the XML.
+    if order == "query" and not options.local and _may_be_stale(root, cib):
+        print(f"{PROGRAM}: warning: {STALE}", file=sys.stderr)
     if order == "query" and options.show_access:
         return show_access(cib, options)
     if order == "query":
@@ -162,6 +174,22 @@ def run_command(order: str, options: argparse.Namespace) -> Result:
     if order.startswith("md5_sum"):
         return checksum(order, cib.read())
     return write(cib, order, xml or "", options)
+
+
+def _may_be_stale(root: Root, cib: CibSource) -> bool:
+    """Return True while this node starts without quorum, and other nodes may have outlived its stored CIB."""
+    if chosen_file() is not None:
+        return False
+    state = crmd_state(root)
+    if state is not None and (state.startup is None or state.startup.has_quorum):
+        return False
+    from ha.client.status.startup import ask_for_start  # with the scheduler, which no other query needs
+    from ha.pe.view import view_of
+
+    try:
+        return ask_for_start(root, view_of(cib.read(), int(time.time()))) is not None
+    except CibError:
+        return state is not None  # the query must still show a CIB that the scheduler cannot read
 
 
 def checksum(order: str, xml: bytes | str) -> Result:

@@ -11,13 +11,17 @@ active resources, only the crmd has restarted, and the CIB counts as usual.
 
 from __future__ import annotations
 
+import copy
 from collections.abc import Collection, Mapping
 
+from lxml import etree
 from msgspec.structs import replace
 
 from ha.cib.language.node_names import node_key
 from ha.cib.model.version import version_of
 from ha.client.problems import Problem, error, not_checked
+from ha.client.source.cib_choice import chosen_file
+from ha.client.source.crmd_state import BRIEF_TIMEOUT_MS, crmd_state
 from ha.client.source.member_reports import MemberReport
 from ha.client.source.optional import ANSWER_TIMEOUT_MS, try_ask
 from ha.client.source.workers import ask_if_running
@@ -26,13 +30,15 @@ from ha.client.status.members import online_members
 from ha.client.status.model import NodeStatus, ResourceStatus, Start, Status
 from ha.config.name_lists import listed
 from ha.crm.msg import GetState, Startup, State
-from ha.heartbeat.msg import Nodes
+from ha.heartbeat.msg import GetNodes, Nodes
 from ha.lrm.msg import Activities, GetActivities
 from ha.pe.model.cluster import Cluster
+from ha.pe.view import view_of
 from ha.root import Root
 
 CODE = "cluster-starting"
 UNCHECKED = not_checked("starting", (), "the cluster's state is checked when this node has finished starting")
+_PENDING = {"in_ccm": "true", "crmd": "online", "join": "pending", "expected": "down"}
 
 
 def read_start(
@@ -50,9 +56,33 @@ def read_start(
     state = dc or (own.state if own else None)
     if state is None and own is None:
         state = ask_if_running(root, "crmd", State, lambda name: GetState(request_id=name), ANSWER_TIMEOUT_MS)
-    start = start_of(cluster, state, peers, is_partial=is_partial)
+    return _unless_resources_run(root, start_of(cluster, state, peers, is_partial=is_partial))
+
+
+def ask_for_start(root: Root, cluster: Cluster) -> Start | None:
+    """Like `read_start`, for a tool that has asked no worker yet. A CIB from a file has no start.
+
+    Agents call such tools often, also during a failover. So the DC is asked only while a member is silent, and briefly.
+    """
+    if chosen_file() is not None:
+        return None
+    state, peers = crmd_state(root), try_ask(root, "heartbeat", GetNodes(), Nodes, BRIEF_TIMEOUT_MS)
+    own = root.node_name()
+    is_one_silent = peers is not None and not {own, *_alive(peers)}.issuperset(map(node_key, online_members(cluster)))
+    if is_one_silent and state is None:  # the cib answers before the crmd does
+        state = State(request_id="", node=own, fsm="S_STARTING", startup=Startup())
+    elif is_one_silent and state is not None and state.dc not in ("", state.node):
+        state = crmd_state(root, "dc") or state
+    return _unless_resources_run(root, start_of(cluster, state, peers))
+
+
+def _unless_resources_run(root: Root, start: Start | None) -> Start | None:
     activities = try_ask(root, "lrmd", GetActivities(), Activities) if start else None
     return None if activities is not None and activities.resources else start
+
+
+def _alive(peers: Nodes | None) -> set[str]:
+    return {line.node for line in (peers.nodes if peers else ()) if line.state in ALIVE}
 
 
 def start_of(cluster: Cluster, state: State | None, peers: Nodes | None, *, is_partial: bool = False) -> Start | None:
@@ -67,7 +97,7 @@ def start_of(cluster: Cluster, state: State | None, peers: Nodes | None, *, is_p
     is_stale = any(node_key(name) not in startup.reported for name in online_members(cluster))
     if not (is_stale or (is_partial and (startup.awaited or not startup.reported))):
         return None
-    alive = {line.node for line in (peers.nodes if peers else ()) if line.state in ALIVE}
+    alive = _alive(peers)
     return Start(
         dc=state.dc,
         has_quorum=startup.has_quorum,
@@ -84,6 +114,25 @@ def _was_read_too_early(cluster: Cluster, state: State) -> bool:
     if corrected is None or state.version is None:
         return False
     return version_of(cluster.document.root) < corrected <= state.version
+
+
+def without_stored_state(cluster: Cluster, start: Start, own: str) -> Cluster:
+    """Return the cluster as Pacemaker shows one that starts: no DC, and no state of nodes that have not reported.
+
+    Such a node is pending if packets arrive from it, and otherwise unclean.
+    """
+    cib = copy.deepcopy(cluster.document.root)
+    etree.strip_attributes(cib, "dc-uuid")
+    cib.set("have-quorum", str(int(start.has_quorum)))
+    for status in cib.findall("status"):
+        for state in status.findall("node_state"):
+            name = state.get("uname", "")
+            if node_key(name) in start.reported:
+                continue
+            status.remove(state)
+            if node_key(name) in (own, *start.alive):
+                etree.SubElement(status, "node_state", {"id": state.get("id", ""), "uname": name, **_PENDING})
+    return view_of(etree.tostring(cib), cluster.now)
 
 
 def while_starting(stored: Status, start: Start, own: str) -> Status:
