@@ -6,8 +6,11 @@ from __future__ import annotations
 import shutil
 import subprocess
 import sys
+from collections.abc import Callable
 from pathlib import Path
 from typing import NoReturn
+
+import click
 
 from ha.cli.render import terminal
 from ha.client.exit_codes import Exit
@@ -16,10 +19,23 @@ from ha.lib.directives import MAX_CONFIG_BYTES, ConfigError, decoded
 from ha.lib.errors import with_remedy
 from ha.lib.escaping import printable
 from ha.lib.whole_file import read_text
+from ha.root import Root, RootError
 
 INCOMPLETE = Exit.ERROR
 STONITH_QUERY_S = 10
 RESOURCE_D = "/etc/ha.d/resource.d"
+
+
+def below_root(path: str) -> Callable[[], str]:
+    """Return the default for an option that names one of the node's files. It heeds HA_ROOT."""
+
+    def default() -> str:
+        try:
+            return str(Root.choose(None).path(path))
+        except RootError as error:
+            raise click.UsageError(str(error)) from error
+
+    return default
 
 
 def script_names(directory: str) -> frozenset[str]:

@@ -15,7 +15,16 @@ from msgspec.structs import asdict
 
 from ha.cib.io import pacemaker_schemas
 from ha.cib.language.xml_text import as_xml
-from ha.cli.conversion import INCOMPLETE, RESOURCE_D, fail, report, script_names, stonith_parameters, text_of
+from ha.cli.conversion import (
+    INCOMPLETE,
+    RESOURCE_D,
+    below_root,
+    fail,
+    report,
+    script_names,
+    stonith_parameters,
+    text_of,
+)
 from ha.cli.ha.conventions import WholeSummaries, warn_if_given
 from ha.cli.render import json_answer, terminal
 from ha.cli.render.xml_result import XmlResult
@@ -56,9 +65,14 @@ def convert() -> None:
 
 
 @convert.command()
-@click.argument("haresources", default="/etc/ha.d/haresources")
-@click.option("-c", "--ha-cf", default="/etc/ha.d/ha.cf", show_default=True)
-@click.option("--resource-d", default=RESOURCE_D, show_default=True, help="The directory of heartbeat-class scripts.")
+@click.argument("haresources", default=below_root("/etc/ha.d/haresources"))
+@click.option("-c", "--ha-cf", default=below_root("/etc/ha.d/ha.cf"), show_default="/etc/ha.d/ha.cf")
+@click.option(
+    "--resource-d",
+    default=below_root(RESOURCE_D),
+    show_default=RESOURCE_D,
+    help="The directory of heartbeat-class scripts.",
+)
 @click.option("--no-monitor", is_flag=True, help="Do not add monitor operations.")
 @_TO
 @_FORCE
@@ -78,7 +92,7 @@ def haresources(
 
 
 @convert.command()
-@click.argument("corosync_conf", default="/etc/corosync/corosync.conf")
+@click.argument("corosync_conf", default=below_root("/etc/corosync/corosync.conf"))
 @click.option(
     "--interface", "interfaces", multiple=True, metavar="RING=NAME", help="The interface of a ring, such as 0=eth0."
 )
