@@ -33,6 +33,8 @@ State = Literal["stopped", "starting", "started", "promoted", "stopping"]
 DURATION_MS = {"start": 40, "stop": 30, "monitor": 10, "promote": 20, "demote": 20, "migrate_to": 200}
 """How long each action of a healthy agent takes. Other actions take OTHER_MS."""
 OTHER_MS = 10
+MISTYPED_CHECK = "mistyped"
+"""The target of a check that never passes."""
 CONNECT_MS = 100
 """The time from the beginning of a migrate_to until the target's hypervisor knows of it."""
 
@@ -188,8 +190,10 @@ class Agents:
             then(duration_ms * MS, end)
         return serial
 
-    def check(self, resource_id: str) -> str:
+    def check(self, resource_id: str, target: str) -> str:
         """Return why an attempt of the resource's check fails, or "". A rule for the operation "check" makes it."""
+        if target == MISTYPED_CHECK:
+            return "the check is mistyped"
         call = AgentCall(resource_id, "check", 0, 0)
         if not any(rule.operation == "check" and rule.matches(self._node, call) for rule in self._misbehaviours):
             return ""

@@ -9,7 +9,7 @@ from ha.lrm.model.records import RESOURCE_PREFIX, ResourceRecord, decode
 from ha.pe.core.engine import schedule
 from ha.sim.adapters.cib import segments
 from ha.sim.adapters.lrm import spool
-from ha.sim.agents import Misbehaviour
+from ha.sim.agents import MISTYPED_CHECK, Misbehaviour
 from ha.sim.configuration import to_xml
 from ha.sim.remote.hosts import remote_hosts
 from tests.sim.test_node_reports import cluster_with
@@ -40,6 +40,18 @@ def test_a_changed_check_replaces_the_monitor_and_restarts_nothing():
         cluster.run_until_idle()
         assert [target(each.order) for each in record(cluster).recurring] == [expected]
         assert record(cluster).recent == results
+
+
+@pytest.mark.parametrize("corrected", ["ready", ""], ids=["changed", "removed"])
+def test_a_running_start_follows_the_correction_of_its_check(corrected):
+    cluster = cluster_with([web("check-command=ready"), HOME])
+    cluster.configure("n1", to_xml([web(f"check-command={MISTYPED_CHECK}")]))
+    assert cluster.world.run_while(lambda: record(cluster).last.operation != "stop", 60_000, 100)
+    cluster.world.run_for(3_000)
+    cluster.configure("n1", to_xml([web(f"check-command={corrected}")]))
+    cluster.world.run_for(30_000)
+    assert cluster.places() == {"web": ["n2"]}
+    assert [(each.operation, each.rc) for each in record(cluster).recent[-2:]] == [("stop", 0), ("start", 0)]
 
 
 @pytest.mark.parametrize("line", ["group g web meta check-command=ready", "rsc_defaults check-command=ready"])

@@ -26,7 +26,7 @@ from ha.lrm.core.watches import RUNNING
 from ha.lrm.model import codes
 from ha.lrm.model.execution import CHECK_JOB_PREFIX, AgentResult, CheckResult, RunCheck
 from ha.lrm.model.queue import ResourceQueue, Task, timeout_ms
-from ha.lrm.msg import FailingCheck
+from ha.lrm.msg import FailingCheck, RunOperation
 
 RETRY_PAUSE_MS = 500
 """The pause between two attempts during a start."""
@@ -71,12 +71,7 @@ class Checks:
         successes = RUNNING if request.interval_ms else (codes.SUCCESS, codes.DEGRADED)
         if task.worker or task.killed or outcome.status != "done" or outcome.rc not in successes:
             return False
-        try:
-            check = of_operation(request.meta) if consults_check(request.operation, request.interval_ms) else None
-        except CheckError as error:
-            self._outbox.log("error", f"ignoring the check of {request.resource.id}: {error}")
-            return False
-        if check is None:
+        if (check := self._check_of(request)) is None:
             return False
         outcome = replace(outcome, started_ms=outcome.started_ms or task.begun_ms)
         held = self._held[task.job] = _Held(self._resources.queues[request.resource.id], task, check, outcome)
@@ -84,6 +79,13 @@ class Checks:
         if not held.is_unwanted:
             self._attempt(held)
         return True
+
+    def _check_of(self, request: RunOperation) -> Check | None:
+        try:
+            return of_operation(request.meta) if consults_check(request.operation, request.interval_ms) else None
+        except CheckError as error:
+            self._outbox.log("error", f"ignoring the check of {request.resource.id}: {error}")
+            return None
 
     def on_result(self, attempt: str, result: CheckResult) -> Ending | None:
         """Handle the end of an attempt. Return None if the operation continues or has ended before."""
@@ -123,8 +125,13 @@ class Checks:
         self._outbox.emit(Execute(f"check {held.attempt}", run))
 
     def _judge_start(self, held: _Held, result: CheckResult) -> Ending | None:
-        if not result.failure:
+        wanted = self._check_of(held.task.request)  # the DC repeats a running start after a change of the check
+        if not result.failure or wanted is None:
             return self._end(held, held.outcome)
+        if wanted != held.check:
+            held.check = wanted
+            self._attempt(held)
+            return None
         reason = f"{held.check} did not pass: {result.failure}"
         failed = replace(held.outcome, rc=codes.ERR_GENERIC, exit_reason=reason, output="", is_check_failure=True)
         if result.is_permanent:

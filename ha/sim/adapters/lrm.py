@@ -129,7 +129,9 @@ def serve(world: World, process: Process, operation: str, request: object) -> No
                 operation, stop_order(shared.kept[shared.newest].xml) if shared.newest else FileNotFoundError()
             )
         case RunCheck():
-            process.finish(operation, CheckResult(failure=process.host.agents.check(request.resource_id)))
+            process.finish(
+                operation, CheckResult(failure=process.host.agents.check(request.resource_id, request.check.target))
+            )
         case RunDrillJob():
             process.finish(operation, DrillEnded(drill=request.request.drill, failure="simulated nodes have no files"))
         case RunAlertAgent():
