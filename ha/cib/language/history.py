@@ -56,6 +56,8 @@ class Execution(IntEnum):
 
 JOIN = "join"
 """The crm-debug-origin of a node_state of one of our members. An empty lrm_resource there may still be active."""
+NEVER_CONNECTED = "never-connected"
+"""The crm-debug-origin of a remote node's node_state from its addition to a running cluster until its first session."""
 CONNECTION_HOST = "connection_host"
 """The node_state attribute with the member that had a remote node's last session."""
 SESSION = "session"

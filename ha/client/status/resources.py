@@ -134,6 +134,7 @@ def resource_problems(cluster: Cluster, statuses: Sequence[ResourceStatus]) -> I
     explained = explained_connections(cluster)
     yield from _failures(cluster, explained)
     yield from _stop_bans(cluster)
+    yield from (_blocked_problem(each.resource) for each in cluster.strays if each.is_blocked)
     yield from _degradations(cluster, explained)
     yield from _missing([each for each in statuses if each.id not in explained], has_quorum=cluster.quorate)
     failing_nodes = [node for node in cluster.nodes if has_fail_counts(node)]

@@ -15,6 +15,7 @@ from ha.pe.core.actions.probes import schedule_probes
 from ha.pe.core.actions.refreshed import wait_for_refreshed
 from ha.pe.core.actions.remote import order_remote_actions
 from ha.pe.core.actions.shutdown import shutdown_action
+from ha.pe.core.actions.strays import order_stray_stops, replace_by_fencing, stop_strays
 from ha.pe.core.check_retries import schedule_retries
 from ha.pe.core.configuration.changes import handle_changes, run_deferred_checks
 from ha.pe.core.constraints.location import apply_locations, apply_node_health
@@ -47,9 +48,12 @@ def decide(cluster: Cluster, link_bans: Iterable[Ban] = (), last_tries: Containe
     schedule_retries(cluster)
     clear_ended_failures(cluster)
     create_actions(cluster)
+    stray_stops = stop_strays(cluster)
     order_remote_actions(cluster)
     schedule_fencing_and_shutdowns(cluster)
+    replace_by_fencing(cluster, stray_stops)
     apply_orderings(cluster)
+    order_stray_stops(cluster, stray_stops)
     for resource in cluster.resources:
         wait_for_in_flight(resource)
     wait_for_refreshed(cluster)

@@ -15,7 +15,7 @@ from lxml import etree
 from lxml.etree import _Element as Element
 
 from ha.cib.language import scores
-from ha.cib.language.history import FIRST_STARTS, NOT_CONFIGURED, parse_transition_key
+from ha.cib.language.history import FIRST_STARTS, NOT_CONFIGURED, OUR_ORIGINS, parse_transition_key
 from ha.cib.language.node_names import is_same_node
 from ha.cib.language.options import ClusterOptions
 from ha.cib.language.scores import readable
@@ -139,6 +139,10 @@ def _setting(words: str, command: str, pair: Element, value: str) -> Change:
     return Change(words, command, lambda root: at(root, path).set("value", value), (path,))
 
 
+def _bans_everywhere(failure: Element) -> bool:
+    return failure.get("rc-code") == str(NOT_CONFIGURED) and failure.get("crm-debug-origin") not in OUR_ORIGINS
+
+
 def _has_failed(operation: Element) -> bool:
     """Return True if a completed history entry has a different exit code than its transition key expected."""
     key = parse_transition_key(operation.get("transition-key"))
@@ -196,7 +200,7 @@ class Candidates:
         failures = (each for each in self.judged.cluster.failed if base_name(each.resource_id) in names)
         command = f"ha resource cleanup {quote(self.definition)}"
         words = f"fix the cause, then clear the failures of {self.definition}"
-        if any(each.node is not self.node and each.element.get("rc-code") == str(NOT_CONFIGURED) for each in failures):
+        if any(each.node is not self.node and _bans_everywhere(each.element) for each in failures):
             states = self.root.findall("status/node_state")
         else:
             states = [each for each in (self._state(),) if each is not None]

@@ -41,9 +41,10 @@ class Node:
 
     __slots__ = (
         "assigned_count", "attributes", "awaited", "count", "digests", "discovery", "expected_up", "fail_standby",
-        "failure_attributes", "id", "is_remote_kind", "is_unreachable", "maintenance", "name", "node", "online",
-        "pending", "priority", "probes_allowed", "remote", "remote_fenced", "remote_maintenance", "remote_reset",
-        "running", "score", "seen", "shutdown", "standby", "stop_bans", "unclean", "unpacked", "utilization",
+        "failure_attributes", "id", "is_remote_kind", "is_unreachable", "maintenance", "name", "never_connected",
+        "node", "online", "pending", "priority", "probes_allowed", "remote", "remote_fenced", "remote_maintenance",
+        "remote_reset", "running", "score", "seen", "shutdown", "standby", "stop_bans", "unclean", "unpacked",
+        "utilization",
     )  # fmt: skip
 
     def __init__(self, id: str, name: str, is_remote_kind: bool, score: int) -> None:
@@ -66,7 +67,7 @@ class Node:
         self.online = self.unclean = self.shutdown = self.standby = self.maintenance = self.pending = False
         self.fail_standby = self.expected_up = self.seen = self.unpacked = False
         self.awaited = self.is_unreachable = False
-        self.remote_fenced = self.remote_maintenance = self.remote_reset = False
+        self.remote_fenced = self.remote_maintenance = self.remote_reset = self.never_connected = False
         self.probes_allowed = True
         self.priority = 0
         self.assigned_count = 0
@@ -602,6 +603,15 @@ class FailedOperation(NamedTuple):
     key: str
 
 
+class Stray(NamedTuple):
+    """A resource that runs well, and another node on which a failure leaves it possibly active."""
+
+    resource: Resource
+    node: Node
+    is_blocked: bool
+    """Neither a stop nor a fencing may end it there."""
+
+
 class ParameterCheck(NamedTuple):
     """A comparison of parameters that waits for a bundle's address. `owner` is the resource's name in the history."""
 
@@ -636,8 +646,8 @@ class Cluster(ClusterProperties):
     __slots__ = (
         "_node_by_id", "_node_by_name", "actions", "arrivals", "assignment_counts", "colocations", "dc", "failed",
         "failed_keys", "histories", "index", "kind_of", "locations", "lrm_index", "next_action_id", "nodes",
-        "on_fail_block", "orderings", "parameter_checks", "refreshed", "reporter", "resources", "restart_marks",
-        "roles_in_doubt", "singletons", "stop_needed", "unsettled", "wants_tables",
+        "on_fail_block", "orderings", "parameter_checks", "postponed", "refreshed", "reporter", "resources",
+        "restart_marks", "roles_in_doubt", "singletons", "stop_needed", "strays", "unsettled", "wants_tables",
     )  # fmt: skip
 
     def __init__(
@@ -668,6 +678,9 @@ class Cluster(ClusterProperties):
         """For each resource id, the nodes where it may be active although its history is erased or unverified."""
         self.arrivals: list[tuple[Resource, Node]] = []
         """The resources that a finished live migration may have left on a node, and that must be probed there."""
+        self.postponed: list[tuple[Node, ResourceHistory]] = []
+        """The histories that are read after all others, because they may show a stray (`core.status.strays`)."""
+        self.strays: list[Stray] = []
         self.roles_in_doubt: set[str] = set()
         """Ids of clones that may have a promoted instance on an unreachable node. No other instance is promoted."""
         self.unsettled: dict[str, None] = {}

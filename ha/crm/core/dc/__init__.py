@@ -24,6 +24,7 @@ Nodes
     peer_reports        reports the fencing of that peer to cib, where changes wait for it
     commitments         records stop commitments
     remote_nodes        sessions, and when a remote node is down; `remote_history` records its operations
+    new_remote_nodes    marks a remote node that was never connected, so that it is not fenced
     alert_distribution  sends the alerts section to the members
     alert_reviews       decides when the shipped alert agents are called
     stalls              what the DC waits for without progress; `progress` ends such a wait

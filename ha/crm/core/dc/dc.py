@@ -29,6 +29,7 @@ from ha.crm.core.dc.joins import Joins
 from ha.crm.core.dc.last_quorum import LastQuorum
 from ha.crm.core.dc.migrations import Migrations
 from ha.crm.core.dc.monitor_audit import MonitorAudit
+from ha.crm.core.dc.new_remote_nodes import NewRemoteNodes
 from ha.crm.core.dc.node_states import NodeStates
 from ha.crm.core.dc.operator_requests import NodeRequests, ResourceRequests
 from ha.crm.core.dc.peer_reports import PeerReports
@@ -115,6 +116,7 @@ class Dc:
         self.dispatcher = Dispatcher(m.local, shared, courier, self.routes)
         recorder = RemoteRecorder(m.context, self.status, self.history, self.actions)
         self.remote_nodes = RemoteNodes(m.local, shared, recorder, self.dispatcher, self.cleanups, m.standby_writes)
+        self.new_remote_nodes = NewRemoteNodes(m.local, shared)
         self.results = Results(m.local, shared, self.dispatcher, self.restarts, self.remote_nodes, self.cleanups)
         self.fencing = Fencing(m.local, shared, m.losses, m.confirmations)
         self.aborts = Aborts(m.local, shared, self.dispatcher, self.fencing)
@@ -178,6 +180,7 @@ class Dc:
             self.fenced_peer.review()
             if self.returning.review():
                 self._take_in_postponed()
+            self.new_remote_nodes.review()
             self.remote_nodes.review()
             self.absent_peer.review()
             self.peer_reports.review()
@@ -279,6 +282,7 @@ class Dc:
             self.follower.load_configuration(configuration)
             self.alerts.load(configuration)
             self.wanted_links.load(root)
+            self.new_remote_nodes.on_configuration(configuration)
             self.restarts.on_configuration(configuration)
             self.restarts.keep_only(self._member.configuration.current.has)
             self.on_configuration_change()

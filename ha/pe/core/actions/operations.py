@@ -28,7 +28,19 @@ def make_action(resource: Resource, key: str, task: str, place: Place | None, op
     """
     node = None if place is None else place.node
     known = actions_with_key(resource, key, node)
-    action = known[0] if known else _new_action(resource, key, task, node, optional)
+    if known:
+        return _update(resource, known[0], optional)
+    action = _new_action(resource, key, task, node, optional)
+    resource.register(action)
+    return _update(resource, action, optional)
+
+
+def separate_stop(resource: Resource, node: Node) -> Action:
+    """Return a new, required stop that is not among the resource's actions, so that no constraint applies to it."""
+    return _update(resource, _new_action(resource, resource.key("stop"), "stop", node, False), False)
+
+
+def _update(resource: Resource, action: Action, optional: bool) -> Action:
     if action.node is not None and not action.has(PSEUDO) and not resource.managed and "interval" not in action.meta:
         action.set(OPTIONAL)
     elif not optional:
@@ -54,7 +66,6 @@ def _new_action(resource: Resource, key: str, task: str, node: Node | None, opti
     action.meta = operation_meta(resource, node, task, interval, action.config)
     action.needs = requirement(resource, task)
     cluster.actions.append(action)
-    resource.register(action)
     return action
 
 

@@ -75,7 +75,9 @@ def _has_lost_operations(node: Node, connection: Resource) -> bool:
 
 
 def is_failed_remote_node(node: Node) -> bool:
-    return node.is_remote and node.remote is not None and connection_state(node) is Connection.FAILED
+    """Return True if the node must be fenced. As an extension, one that was never connected runs nothing."""
+    may_run_resources = node.is_remote and node.remote is not None and not node.never_connected
+    return may_run_resources and connection_state(node) is Connection.FAILED
 
 
 # Orderings ---------------------------------------------------------------------------------------------------------

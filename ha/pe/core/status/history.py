@@ -4,7 +4,15 @@
 from __future__ import annotations
 
 from ha.cib.language.element import Element, attribute_values
-from ha.cib.language.history import FIRST_STARTS, JOIN, SESSION, UNVERIFIED, is_cancelled, operation_key
+from ha.cib.language.history import (
+    FIRST_STARTS,
+    JOIN,
+    NEVER_CONNECTED,
+    SESSION,
+    UNVERIFIED,
+    is_cancelled,
+    operation_key,
+)
 from ha.cib.language.scores import MINUS_INFINITY
 from ha.cib.language.stop_bans import read_stop_bans
 from ha.cib.language.values import integer, ms_to_s
@@ -25,8 +33,9 @@ from ha.pe.core.status.history_facts import histories_of, span_of
 from ha.pe.core.status.history_results import Findings, read_operation, set_active
 from ha.pe.core.status.instance_matching import find_anonymous_instance
 from ha.pe.core.status.running import add_running
+from ha.pe.core.status.strays import is_stray, may_show_stray
 from ha.pe.model.action import OPTIONAL, OnFail, actions_with_key
-from ha.pe.model.cluster import Cluster, Node, Resource
+from ha.pe.model.cluster import Cluster, Node, Resource, Stray
 from ha.pe.model.history import ResourceHistory
 from ha.pe.model.roles import Role
 
@@ -34,10 +43,14 @@ from ha.pe.model.roles import Role
 def read_node_history(cluster: Cluster, state: Element, node: Node) -> None:
     """Read the operation history in one node_state, and update the state of every resource that it mentions."""
     node.stop_bans = read_stop_bans(state.get(FIRST_STARTS))
+    node.never_connected = state.get("crm-debug-origin") == NEVER_CONNECTED
     orphaned_launch = False
     histories = histories_of(cluster, state)
     is_disconnected = not node.online and node.is_remote_kind and state.get(SESSION) is not None
     for history in histories:
+        if may_show_stray(cluster, history):
+            cluster.postponed.append((node, history))
+            continue
         if not history.operations and state.get("crm-debug-origin") == JOIN:
             cluster.refreshed.setdefault(base_name(history.id or ""), []).append(node)
         is_unknown = is_disconnected and not history.operations and not integer(history.element.get("shutdown-lock"))
@@ -47,10 +60,20 @@ def read_node_history(cluster: Cluster, state: Element, node: Node) -> None:
         _adopt_removed_launched(cluster, histories)
 
 
+def read_postponed_histories(cluster: Cluster) -> bool:
+    """Read the histories that `read_node_history` has postponed. Return True if there were any."""
+    postponed, cluster.postponed = cluster.postponed, []
+    for node, history in postponed:
+        _read_resource_history(cluster, node, history, is_unknown=False, may_be_stray=True)
+    return bool(postponed)
+
+
 # One resource on one node ------------------------------------------------------------------------------------------
 
 
-def _read_resource_history(cluster: Cluster, node: Node, history: ResourceHistory, is_unknown: bool) -> Resource | None:
+def _read_resource_history(
+    cluster: Cluster, node: Node, history: ResourceHistory, is_unknown: bool, *, may_be_stray: bool = False
+) -> Resource | None:
     """Apply one resource's history on one node.
 
     Two extensions protect the single instance guarantee. An unverified history holds, but the resource is probed again.
@@ -89,7 +112,10 @@ def _read_resource_history(cluster: Cluster, node: Node, history: ResourceHistor
         _record_probed(resource, node)
     elif not is_verified and resource.orig_role > Role.STOPPED:
         cluster.refreshed.setdefault(base_name(id), []).append(node)
-    _apply_resulting_state(resource, node, findings.on_fail)
+    if may_be_stray and is_stray(resource, node, findings.on_fail):
+        _record_stray(resource, node, findings.on_fail)
+    else:
+        _apply_resulting_state(resource, node, findings.on_fail)
     _limit_role(resource)
     resource.orig_role = max(resource.orig_role, saved_role)
     return resource
@@ -232,6 +258,15 @@ def _record_inactive(resource: Resource, node: Node) -> None:
     elif resource.actions:
         for stop in actions_with_key(resource, resource.key("stop"), node):
             stop.set(OPTIONAL)
+
+
+def _record_stray(resource: Resource, node: Node, on_fail: OnFail) -> None:
+    resource.cluster.strays.append(Stray(resource, node, is_blocked=on_fail is OnFail.BLOCK))
+    if on_fail is OnFail.FENCE_NODE:
+        _apply_on_fail(resource, node, on_fail, known_active=True)
+    elif on_fail is OnFail.BLOCK:  # it could not start elsewhere, so a move would only stop it
+        for other in (each for each in resource.cluster.nodes if each not in resource.active):
+            add_node_score(resource, other, MINUS_INFINITY, "stop failed")
 
 
 def _apply_resulting_state(resource: Resource, node: Node, on_fail: OnFail) -> None:

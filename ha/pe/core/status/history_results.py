@@ -16,6 +16,7 @@ from ha.cib.language.history import (
     NOT_INSTALLED,
     NOT_RUNNING,
     OK,
+    OUR_ORIGINS,
     RUNNING_PROMOTED,
     UNDER_WAY,
     UNIMPLEMENTED,
@@ -36,7 +37,6 @@ from ha.pe.core.configuration.operations import (
     role_after_failure,
 )
 from ha.pe.core.placement.node_scores import add_node_score, ban_everywhere, replace_by_ban
-from ha.pe.core.placement.required_links import link_on
 from ha.pe.core.status.connection_moves import has_failed_to_take_over
 from ha.pe.core.status.failcounts import clear_fail_count, fail_count, lrm_entries
 from ha.pe.core.status.history_entry import Entry
@@ -416,18 +416,18 @@ def _handle_failure(entry: Entry, parent: Resource, findings: Findings) -> None:
             findings.on_fail = on_fail
         return
     _apply_failure(entry, on_fail, role, findings)
-    if entry.execution is Execution.ERROR_FATAL and not _may_lack_link(entry):
+    if entry.execution is Execution.ERROR_FATAL and not _bans_only_its_node(entry):
         ban_everywhere(parent, "fatal error")
     elif entry.execution in (Execution.ERROR_HARD, Execution.ERROR_FATAL) and not _has_ended_with_link(entry):
         add_node_score(parent, entry.node, MINUS_INFINITY, "hard error")
 
 
-def _may_lack_link(entry: Entry) -> bool:
-    """Return True if "not configured" may only mean that this node lacks an interface, as it does for IPaddr2.
+def _bans_only_its_node(entry: Entry) -> bool:
+    """Return True if "not configured" must not stop the resource on other nodes, as it does in Pacemaker.
 
-    An extension. It does not wait for the node's report about the link, which can arrive after the failure.
+    An extension. Agents also return that code for a file or an interface that only this node lacks.
     """
-    return entry.task in ("start", "monitor") and bool(link_on(entry.resource, entry.node)[0])
+    return entry.element.get("crm-debug-origin") in OUR_ORIGINS
 
 
 def _apply_failure(entry: Entry, on_fail: OnFail, role: Role, findings: Findings) -> None:

@@ -1,4 +1,5 @@
-about: An agent's exit code decides whether a failed monitor restarts the resource, bans the node or stops it everywhere.
+about: An exit code decides whether a failed monitor restarts the resource or bans the node. For 6, Pacemaker bans all.
+difference: failure-stays-local
 config:
   resources:
     soft: {monitor: 1s}
