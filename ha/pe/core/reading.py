@@ -8,7 +8,6 @@ import sys
 from ha.cib.language.element import Element
 from ha.pe.core.configuration.sections import read_configuration
 from ha.pe.core.kinds.table import kind_of
-from ha.pe.core.status.history import read_postponed_histories
 from ha.pe.core.status.nodes import read_status
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.document import CibError, Document
@@ -45,7 +44,6 @@ def read(
     with DeepWalks("elements are nested too deeply to evaluate"):
         read_configuration(cluster)
         read_status(cluster)
-        read_postponed_histories(cluster)
     return cluster
 
 

@@ -12,7 +12,7 @@ from ha.cib.language.values import boolean, integer, is_true, ms_to_s
 from ha.pe.core.actions.fencing import fence_node
 from ha.pe.core.actions.operations import set_next_role, stop_action
 from ha.pe.core.configuration.sections import read_node_attributes
-from ha.pe.core.status.history import read_node_history
+from ha.pe.core.status.history import read_node_history, read_postponed_histories
 from ha.pe.core.status.shutdown_requests import shutdown_requested
 from ha.pe.model.cluster import Cluster, Node
 from ha.pe.model.roles import Role
@@ -32,9 +32,10 @@ def read_status(cluster: Cluster) -> None:
                     _read_ticket(cluster, state)
             elif element.tag == "node_state":
                 _read_node_state(cluster, element)
-        while _read_histories(cluster, status, False):
+        while _read_histories(cluster, status, False) or read_postponed_histories(cluster):
             pass
         _read_histories(cluster, status, cluster.fencing_enabled)
+        read_postponed_histories(cluster)
     for container in reversed(cluster.stop_needed):
         node = container.current_node
         if node is not None:
