@@ -136,7 +136,6 @@ class SelfTest:
     def _move(self) -> Outcome:
         other = self._pair.other
         self._pair.ha("resource", "move", GROUP, other)
-        self._pair.ha("resource", "clear", GROUP)
         return verdicts.service(self._observe(), other, f"the service has moved to {other}")
 
     def _reload(self) -> Outcome:
