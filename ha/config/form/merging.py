@@ -296,7 +296,7 @@ def _complete_resources(
     supplies_notify = catalog is not None and not _defaults_set_notify(drafts, old, is_partial=is_partial)
     defaults = OperationDefaults(drafts.get("op_defaults"), old, is_partial=is_partial)
     templates = {draft.attributes["id"]: draft for draft, _ in primitives if draft.tag == "template"}
-    templates |= {draft.name: draft for draft in templates.values() if draft.name not in (None, *templates)}
+    templates = {draft.name: draft for draft in templates.values() if draft.name} | templates
     for draft, parents in primitives if supplies_notify else ():
         agent = _definition(draft, templates, existing)[0]
         if agent is not None and len(parents) > 1 and parents[1].tag in CLONE_TAGS:
@@ -315,7 +315,7 @@ def _defaults_set_notify(drafts: Mapping[str, Draft], old: Element, *, is_partia
 
 
 def _definition(
-    draft: Draft, templates: Mapping[str | None, Draft], existing: Mapping[str | None, Element]
+    draft: Draft, templates: Mapping[str, Draft], existing: Mapping[str | None, Element]
 ) -> tuple[Agent | None, list[str | None]]:
     """Return a primitive's agent, and the names of the operations that it has from its template."""
     name = draft.attributes.get("template")

@@ -43,12 +43,12 @@ def remote_address_findings(tree: Tree, cluster_nodes: Sequence[str]) -> Iterato
             continue  # the resource that runs a guest stays on cluster nodes
         possible: set[Node] = set(cluster.nodes).intersection(*(allowed_nodes(cluster, each) for each in companions))
         if nodes := sorted(each.name for each in possible if node_key(each.name) in remote):
-            missing = " and ".join(lacking[name])
+            parameters = " and ".join(lacking[name])
             text = (
-                f"resource {name} may run on {nodes[0]}, which is not a cluster node. Without {missing}, its stop can "
-                "leave the address there, so that two nodes have it"
+                f"resource {name} may run on {nodes[0]}, which is not a cluster node. Without {parameters}, its stop "
+                "can leave the address there, so that two nodes have it"
             )
-            remedy = f"set {missing}, or keep {name} on cluster nodes with a location rule for #kind"
+            remedy = f"set {parameters}, or keep {name} on cluster nodes with a location rule for #kind"
             yield Finding("error", "parameter-value", name, "nic", text, remedy=remedy)
 
 

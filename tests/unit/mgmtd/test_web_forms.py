@@ -218,7 +218,7 @@ def test_a_wrong_cluster_option_is_refused_at_its_field(root, key):
     assert list(refusal.value.fields) == [key]
 
 
-def test_a_preflight_is_entered_in_its_section_and_a_mistake_gets_a_warning(root):
+def test_a_preflight_is_entered_in_its_section_and_a_mistake_is_refused(root):
     values = {
         "meta.preflight-command": "shop-config",
         "meta.preflight-same": "/etc/shop",
@@ -229,8 +229,8 @@ def test_a_preflight_is_entered_in_its_section_and_a_mistake_gets_a_warning(root
         each for each in resource_forms.existing(root, current_cib(root), "b").sections if each.title == "Preflight"
     )
     assert {each.key: each.value for each in section.fields} == values
-    (warning,) = resource_changes.edit(root, "b", {"meta.preflight-same": "etc/shop"}, for_writing=True).warnings
-    assert "invalid preflight-same" in warning
+    with pytest.raises(FieldError, match="invalid preflight-same"):
+        resource_changes.edit(root, "b", {"meta.preflight-same": "etc/shop"}, for_writing=True)
 
 
 PAGER = {"name": "pager", "webhook": "https://events.example.org/hush-url", "format": "pagerduty"}

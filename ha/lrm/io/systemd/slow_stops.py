@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from pathlib import Path
+from typing import Literal
 
 from ha.lrm.core.unit_steps import BusFailure
 from ha.lrm.core.unit_stop_limits import apply_limit, may_lower
@@ -18,7 +19,7 @@ class StopWatch:
 
     def __init__(
         self, unit: str, timeout_ms: int, bus: SystemBus, drop_ins: Path, watcher: Watcher,
-        note: Callable[[str, str], None],
+        note: Callable[[Literal["warning"], str], None],
     ) -> None:  # fmt: skip
         self._unit = unit
         self._bus = bus
