@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from ha.lrm.core.unit_daemons import survey
 from ha.lrm.core.unit_steps import BusFailure
 from ha.lrm.core.units import UnitOutcome, action, exists, list_units, main_pid
+from ha.lrm.io.slow_stops import StopWatch
 from ha.lrm.io.unit_daemons import SURVEY_TIMEOUT_MS, UnitDaemons
 from ha.lrm.model import codes
 from ha.lrm.model.execution import AgentResult, MetadataRead
@@ -20,7 +21,6 @@ from ha.shell.loop import Loop
 
 if TYPE_CHECKING:
     from ha.lrm.io.systemd import SystemBus
-    from ha.lrm.io.systemd.slow_stops import StopWatch
 
 QUERY_TIMEOUT_MS = 5_000
 """The timeout of the queries that belong to no operation: listing units, and looking one up."""
@@ -135,8 +135,6 @@ class UnitAdapter:
         self._system_bus().run(survey(unit), SURVEY_TIMEOUT_MS, then)
 
     def _watch_stop(self, unit: str, timeout_ms: int) -> StopWatch:
-        from ha.lrm.io.systemd.slow_stops import StopWatch  # see `_system_bus`
-
         return StopWatch(unit, timeout_ms, self._system_bus(), self._root.path(DROP_INS), self._loop, self._loop.note)
 
     def _system_bus(self) -> SystemBus:

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from ha.config.agents import Agent, AgentError, installed_catalog
-from ha.lrm.io.systemd.files import write_stop_limit
+from ha.lrm.io.unit_drop_ins import write_stop_limit
 from ha.lrm.msg import Account, GetAccount, OperationResult
 from tests.real.support.fake_systemd import bus
 from tests.real.support.lrm_node import lrm_node

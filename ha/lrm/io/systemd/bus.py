@@ -49,7 +49,7 @@ from ha.lrm.core.unit_steps import (
 )
 from ha.lrm.core.unit_traffic import Reloads, may_call
 from ha.lrm.core.units import reload
-from ha.lrm.io.systemd.files import ensure_drop_in, remove_drop_in, write_drop_in
+from ha.lrm.io.unit_drop_ins import ensure_drop_in, remove_drop_in, write_drop_in
 
 DESTINATION = "org.freedesktop.systemd1"
 BUS = DBusAddress("/org/freedesktop/DBus", bus_name="org.freedesktop.DBus", interface="org.freedesktop.DBus")
@@ -172,11 +172,6 @@ class SystemBus:
         self._watcher.call_at(self._watcher.now() + timeout_ms, abort)
         self._advance(running, None)
         return abort
-
-    def on_drop_in_changed(self) -> None:
-        """Have systemd reload when no unit has been stopping for a while."""
-        self._reloads.on_drop_in_changed(self._watcher.now())
-        self._schedule_reload()
 
     def close(self) -> None:
         """Close the connection, after the reload that changed drop-ins still need. systemd finishes its jobs."""

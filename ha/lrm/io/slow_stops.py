@@ -5,13 +5,17 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from pathlib import Path
-from typing import Literal
+from typing import TYPE_CHECKING, Literal
 
 from ha.lrm.core.unit_steps import BusFailure
 from ha.lrm.core.unit_stop_limits import apply_limit, may_lower
-from ha.lrm.io.systemd.bus import SystemBus, Watcher
-from ha.lrm.io.systemd.files import remove_stop_limit, write_stop_limit
+from ha.lrm.io.unit_drop_ins import remove_stop_limit, write_stop_limit
 from ha.lrm.model.stop_limits import lowering_for
+
+if TYPE_CHECKING:
+    from ha.lrm.io.systemd.bus import SystemBus, Watcher
+
+RESTORE_TIMEOUT_MS = 60_000
 
 
 class StopWatch:
@@ -35,7 +39,7 @@ class StopWatch:
         self._has_ended = True
         try:
             if remove_stop_limit(self._drop_ins, self._unit):
-                self._bus.on_drop_in_changed()
+                self._bus.run(apply_limit(), RESTORE_TIMEOUT_MS, self._on_restored)
         except OSError as error:
             self._note("warning", f"cannot remove the drop-in that lowers TimeoutStopSec of {self._unit}: {error}")
 
@@ -60,6 +64,10 @@ class StopWatch:
     def _on_applied(self, failure: BusFailure | None) -> None:
         if failure is not None and not self._has_ended:
             self._report_failure(failure.reason)
+
+    def _on_restored(self, failure: BusFailure | None) -> None:
+        if failure is not None:
+            self._note("warning", f"{self._unit} keeps a low TimeoutStopSec until the next reload: {failure.reason}")
 
     def _report_failure(self, reason: str) -> None:
         self._note("warning", f"cannot lower TimeoutStopSec of {self._unit}, so its stop may time out: {reason}")
