@@ -130,7 +130,7 @@ def test_the_standby_of_a_services_last_node_must_be_forced(console, page):
 
 
 def test_a_move_says_why_its_constraint_stays_and_a_pin_is_asked_for(console, page):
-    console.ha("resource", "create", "homely", "Dummy")
+    console.ha("resource", "create", "homely", "Dummy", "--meta", "resource-stickiness=0")
     console.ha("constraint", "location", "homely", "n1", "100")
     console.log_in(page, "operator", at="#/resources/homely")
     choose_action(page, "Move")

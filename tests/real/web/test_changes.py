@@ -86,7 +86,7 @@ def test_a_move_that_outlasts_its_request_still_removes_its_constraint(api, clus
     [
         ("POST", "/v1/nodes/n1/standby", None),
         ("POST", "/v1/resources/web/ban", {"node": "n1"}),
-        ("POST", "/v1/forms/new/location", {"values": {"rsc": "web", "node": "n1", "score": "-INFINITY"}}),
+        ("POST", "/v1/forms/new/location", {"values": {"rsc": "mail", "node": "n1", "score": "-INFINITY"}}),
         ("PATCH", "/v1/config", {"constraints": [{"location": {"resource": "web", "node": "n1", "score": -100}}]}),
     ],
 )  # fmt: skip
@@ -97,10 +97,10 @@ def test_an_outage_is_refused_unless_it_is_forced(api, cluster, method, path, bo
     planned = answer(api.request(method, f"{path}?dry_run=true", json=body))["refusals"]
     refused = answer(api.request(method, path, json=body), 409)
     assert (refused["error"], refused["refusals"], stored(cluster)) == ("refused", planned, before)
-    assert any(each["code"] == "service-down" and "web" in each["subjects"] for each in planned)
+    assert {each["code"] for each in planned} == {"service-down"}
     assert "force=true" in refused["cause"]
     forced = answer(api.request(method, f"{path}?force=true", json=body))
-    assert {"resource": "web", "before": ["n1"], "after": []} in forced["placements"]
+    assert {"resource": planned[0]["subjects"][0], "before": ["n1"], "after": []} in forced["placements"]
     cluster.run("n1", "ha", "node", "online", "n1", "n2", "n3")
 
 

@@ -52,8 +52,10 @@ def test_a_command_runs_only_where_the_resource_does_and_a_person_is_asked(clust
     plan = json.loads(cluster.run("n1", "ha", "plan", "--file", file, "--output-as", "json").stdout)
     standby, active = sorted(plan["failed_checks"])
     assert "cannot run on n1" in standby and "CRLF" in standby and "fails on n2: exit code 3: not ready" in active
-    assert (sorted(plan["warnings"]), ran.read_text()) == ([standby, active], "web\n")
+    assert standby in plan["warnings"] and ran.read_text() == "web\n"
+    assert "fails on n2" in cluster.run("n3", "ha", "apply", "--yes", file, check=False).stderr
 
+    install(cluster, "n2", "#!/bin/sh\n")  # the check on n1 still cannot run, but that stops nothing
     for command in (["resource", "set", "web", "--meta", "check-command=ready"], ["apply", file]):
         ours, theirs = pty.openpty()
         with open(ours, "r+b", buffering=0) as keyboard, open(theirs, "r+b", buffering=0) as terminal:
@@ -65,11 +67,11 @@ def test_a_command_runs_only_where_the_resource_does_and_a_person_is_asked(clust
     assert "fail-count" not in cluster.run("n1", "cibadmin", "--query", "--scope", "status").stdout
 
 
-def test_without_a_terminal_the_change_is_made_and_no_token_is_shown(cluster, file):
+def test_a_forced_change_is_made_and_no_token_is_shown(cluster, file):
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
         url = f"http://{TOKEN}a:{TOKEN}b@127.0.0.1:{closed.getsockname()[1]}/health/{TOKEN}c?key={TOKEN}d"
-        done = cluster.run("n1", "ha", "resource", "set", "web", "--meta", f"check-http={url}")
+        done = cluster.run("n1", "ha", "resource", "set", "web", "--meta", f"check-http={url}", "--force")
         assert "/****** fails on n2: Connection refused" in done.stderr and has_check(cluster)
 
         def logs():
@@ -97,7 +99,7 @@ def test_a_plan_tries_a_url_with_a_secret_and_does_not_confirm_a_guess_of_it(clu
         closed.bind(("127.0.0.1", 0))
         url = f"http://127.0.0.1:{closed.getsockname()[1]}/health?key="
         wait_for(lambda: api.get("/v1/status").status_code == 200, "the token")
-        cluster.run("n1", "ha", "resource", "set", "web", "--meta", f"check-http={url}{TOKEN}")
+        cluster.run("n1", "ha", "resource", "set", "web", "--meta", f"check-http={url}{TOKEN}", "--force")
         right, wrong = (
             api.post("/v1/resources/web/edit?dry_run=true", json={"values": {"meta.check-http": url + guess}})
             for guess in (TOKEN, TOKEN[::-1])
@@ -105,21 +107,20 @@ def test_a_plan_tries_a_url_with_a_secret_and_does_not_confirm_a_guess_of_it(clu
     cluster.run("n1", "ha", "resource", "set", "web", "--unset-meta", "check-http")
     (failure,) = right.json()["failed_checks"]
     assert "fails on n2: Connection refused" in failure and TOKEN not in right.text
-    assert wrong.json()["warnings"] == right.json()["warnings"]
+    assert right.json()["refusals"]
+    assert all(wrong.json()[key] == right.json()[key] for key in ("warnings", "refusals"))
 
 
 def test_parameters_that_the_agent_rejects_are_reported_like_a_failed_check(cluster, mgmtd, file):
     file.write_text(configuration("null, params: {op_sleep: long}"))
     for command in (["resource", "set", "web", "op_sleep=long"], ["apply", file]):
-        ours, theirs = pty.openpty()
-        with open(ours, "r+b", buffering=0) as keyboard, open(theirs, "r+b", buffering=0) as terminal:
-            keyboard.write(b"n\n")
-            environment = control.environment(cluster.layout, "n3")
-            subprocess.run(["ha", *command], env=environment, stdin=terminal, stderr=terminal, timeout=120, check=False)
-            assert b"sets parameters that the agent rejects" in os.read(ours, 65536)
+        done = cluster.run("n3", "ha", *command, "--yes", check=False)
+        assert done.returncode == 107 and "rejects the new parameters" in done.stderr
     with mgmtd.client(create_token(cluster.layout.root("n1"), "parameters", Role.ADMIN)) as api:
         wait_for(lambda: api.get("/v1/status").status_code == 200, "the token")
         (failure,) = api.put("/v1/config?dry_run=true", content=file.read_text()).json()["failed_checks"]
+        refused = api.patch("/v1/config", content=file.read_text())
+    assert (refused.status_code, refused.json()["refusals"][0]["code"]) == (409, "parameters-rejected")
     assert "rejects the new parameters on n2: op_sleep must be a number" in failure
     assert "op_sleep" not in cluster.run("n1", "cibadmin", "--query", "--scope", "resources").stdout
     assert not cluster.run("n1", "ha", "resource", "set", "web", "op_sleep=0", "--dry-run").stderr
