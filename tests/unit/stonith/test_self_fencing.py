@@ -7,6 +7,7 @@ import pytest
 
 from ha.lib.machine import Received
 from ha.stonith.msg import (
+    DeviceRan,
     Devices,
     FencesItself,
     FencingStatus,
@@ -250,6 +251,19 @@ def test_a_withdrawal_is_repeated_until_every_member_has_it():
     cluster.lost_mail = lambda sender, to, message: False
     cluster.advance(1_000)
     assert WithdrawalStored(request_id="w") in cluster.nodes["n3"].told
+
+
+@pytest.mark.parametrize(("unsaved", "is_stored"), [(("n1",), True), (("n1", "n2"), False)])
+def test_a_withdrawal_counts_only_when_a_quorum_has_it_on_disk(unsaved, is_stored):
+    cluster = world()
+
+    def reports_saving(sender, to, message):
+        return sender in unsaved and isinstance(message, DeviceRan) and not message.is_unsaved
+
+    cluster.lost_mail = reports_saving
+    withdraw(cluster, "n3")
+    cluster.advance(5_000)
+    assert (WithdrawalStored(request_id="w") in cluster.nodes["n3"].told) is is_stored
 
 
 def test_a_withdrawal_prevails_over_an_earlier_report_of_the_same_view():
