@@ -309,6 +309,7 @@ class Controller:
             self._on_new_view(event.view)
         elif event.view.quorate != membership.required_view().quorate:
             membership.on_quorum_change(event.view)
+            member.lease.on_quorum_change()
             if self.dc is not None:
                 self.dc.on_quorum_change()
         member.timeline.on_agreement()

@@ -65,12 +65,19 @@ def findings(
         is_unarmed = node in members and not registry.watchdogs.wait_ms(node)
         # With sbd, that daemon has the watchdog.
         if is_unarmed and not unused and not sbd_devices_for(registry, node):
-            yield Finding(f"{node} does not fence itself, though stonith-watchdog-timeout is set",
-                          f"watchdog_device and watchdog_timeout_ms in apphbd.cf on {node}; its log says what is amiss",
-                          node=node, device=registry.configuration.watchdog.id)  # fmt: skip
+            yield _unarmed(node, registry.configuration.watchdog.id, has_quorum=cluster.quorate)
     results = device_tests.current_results()
     for device_id in registry.configuration.devices:
         yield from _device_findings(registry, results, members, device_id, unix_s)
+
+
+def _unarmed(node: str, watchdog: str, *, has_quorum: bool) -> Finding:
+    if not has_quorum:
+        what, advice = f"{node} does not fence itself until it has quorum", "start the other nodes"
+    else:
+        what = f"{node} does not fence itself, though stonith-watchdog-timeout is set"
+        advice = f"watchdog_device and watchdog_timeout_ms in apphbd.cf on {node}; its log says what is amiss"
+    return Finding(what, advice, node=node, device=watchdog)
 
 
 def _node_findings(registry: Registry, node: str, members: tuple[str, ...], unused: str) -> Iterator[Finding]:

@@ -6,6 +6,7 @@ from __future__ import annotations
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from msgspec.structs import replace
 
 from ha.apphbd.msg import LEASE_MS
 from ha.ccm.msg import GetViewProof, MembershipEvent, ViewProof
@@ -55,6 +56,13 @@ def armed(*members: str, wait_ms: int = -1) -> tuple[Controller, list[Effect]]:
     effects = take(machine, "rmd", WatchdogArmed(timeout_ms=TIMEOUT_MS))
     assert sent(effects, GetSelfFencingOption)
     return machine, take(machine, "stonithd", SelfFencingOption(wait_ms=wait_ms))
+
+
+def alone_with_stored_lease() -> tuple[Controller, list[Effect]]:
+    machine = crmd()
+    view(machine, "n1")
+    take(machine, "rmd", WatchdogArmed(timeout_ms=TIMEOUT_MS, leased=True))
+    return machine, take(machine, "stonithd", SelfFencingOption(wait_ms=-1))
 
 
 def told_peers(effects: list[Effect]) -> list[int]:
@@ -226,7 +234,7 @@ EMPTY = History(results=[], running=[])
     ("history", "idle"), [(ACTIVE, False), (STARTING, False), (STOP_FAILED, False), (STOPPED, True), (EMPTY, True)]
 )
 def test_without_quorum_the_lease_is_renewed_only_if_nothing_is_active(history: History, idle: bool) -> None:
-    machine, effects = armed("n1")
+    machine, effects = alone_with_stored_lease()
     asked_at = machine.member.context.now
     assert leases(effects) == []
     machine.step(Fired("reports/retry"), asked_at + 700)
@@ -240,7 +248,7 @@ def test_an_unrequested_history_does_not_renew_the_lease() -> None:
 
 
 def test_the_history_is_requested_again_after_the_lrm_reconnects() -> None:
-    machine, _ = armed("n1")
+    machine, _ = alone_with_stored_lease()
     machine.step(Lost(Local("lrmd")), machine.member.context.now)
     assert not sent(later(machine), GetHistory)
     machine.step(Connected(Local("lrmd")), machine.member.context.now)
@@ -287,3 +295,13 @@ def test_a_node_that_has_left_does_not_renew_the_lease_for_a_new_rmd(nothing_run
     machine.member.shutdown.leave("test", is_clean=nothing_runs)
     effects = take(machine, "rmd", WatchdogArmed(timeout_ms=TIMEOUT_MS))
     assert leases(effects) == [] and bool(sent(effects, ReleaseLease)) is nothing_runs
+
+
+def test_the_first_lease_is_taken_when_the_same_view_gains_quorum():
+    machine, effects = armed("n1")
+    assert not leases(effects) and not sent(effects, GetHistory)
+    assert machine.member.lease.is_used_in_cluster is None, "have-watchdog would be switched off meanwhile"
+    quorate = replace(machine.member.membership.view, quorate=True)
+    effects = take(machine, "ccm", MembershipEvent(event="NEW_MEMBERSHIP", view=quorate))
+    assert leases(effects) and "self-fencing is active" not in notes(effects)
+    assert "self-fencing is active" in notes(take(machine, "rmd", LeaseKept()))

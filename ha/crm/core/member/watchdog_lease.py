@@ -15,6 +15,7 @@ So a worker that is dead, paused, mute or restarted again and again lets the lea
 
 * There is no lease where no peer can rely on it (`ha.stonith.model.watchdog_reliance`).
 * There is none if the peers would not wait long enough for this watchdog, or if killing apphbd would stop it.
+* A node without a stored lease takes one only with quorum. No peer could learn of it before.
 * Peers rely on the lease only after rmd has stored it and stonithd has announced it.
 * The lease is released only if nothing runs here, or once a quorum has stored its withdrawal
   (`ha.stonith.core.withdrawal`).
@@ -79,6 +80,8 @@ class WatchdogLease:
         self._lacks_proof = False
         """The last renewal was left out or shortened, so the next proof must not wait for the timer."""
         self._history_requested_at: Instant | None = None
+        self._awaits_quorum = False
+        """Only the lack of quorum keeps this node from taking a lease."""
         self._logged_problem = ""
         self._announced: FencesItself | None = None
         """The last message to the running stonithd."""
@@ -110,7 +113,8 @@ class WatchdogLease:
 
     def set_used_in_cluster(self, option: SelfFencingOption) -> bool:
         """Store whether any node has a lease, unless this node may be about to. Return True if that has changed."""
-        if not option.in_force and (option.why_no_lease is None or self.state is Lease.REQUESTED):
+        is_coming = self.state is Lease.REQUESTED or self._awaits_quorum
+        if not option.in_force and (option.why_no_lease is None or is_coming):
             return False
         was_used, self.is_used_in_cluster = self.is_used_in_cluster, option.in_force
         return was_used != option.in_force
@@ -126,6 +130,11 @@ class WatchdogLease:
     def on_new_view(self) -> None:
         if self.state is not Lease.OFF:
             self._refresh_proof()
+        self.on_quorum_change()
+
+    def on_quorum_change(self) -> None:
+        if self._awaits_quorum:
+            self._decide()
 
     def on_proof(self) -> None:
         if self.state is not Lease.OFF and self._lacks_proof:
@@ -161,16 +170,21 @@ class WatchdogLease:
         was_wanted = self.state.is_wanted
         is_needed = self.state.is_stored if self._why_no_lease is None else not self._why_no_lease
         is_wanted = is_needed and self._is_usable(self._option_ms, self.watchdog) and self._suspended_until is None
-        self.state = Lease((is_wanted, self.state.is_stored))
-        self._announce()
+        self._awaits_quorum = is_wanted and self.state is Lease.OFF and not self.has_quorum
+        self._enter(Lease((is_wanted and not self._awaits_quorum, self.state.is_stored)))
         if self.state is Lease.RELEASING:
             self.renew()
         elif self.state is Lease.OFF:
             self.release()
         elif not was_wanted:
+            self.renew()
+
+    def _enter(self, state: Lease) -> None:
+        if state is Lease.ACTIVE and self.state is not Lease.ACTIVE:
             text = "watchdog self-fencing is active: this node resets if it loses quorum with active resources"
             self._context.log("notice", text)
-            self.renew()
+        self.state = state
+        self._announce()
 
     def _is_usable(self, option_ms: int, watchdog: WatchdogArmed) -> bool:
         """Return True if self-fencing is configured and safe with this watchdog. Log each new problem once."""
@@ -262,8 +276,7 @@ class WatchdogLease:
     def on_stored(self) -> None:
         """Announce the lease, now that rmd has stored it durably."""
         if self.state is Lease.REQUESTED:  # otherwise rmd's answer may be older than a release
-            self.state = Lease.ACTIVE
-            self._announce()
+            self._enter(Lease.ACTIVE)
 
     def _announce(self) -> None:
         """Have stonithd announce to all nodes whether they can rely on this node's watchdog."""
