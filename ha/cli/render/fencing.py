@@ -124,6 +124,8 @@ def _setup_failure(answer: FencingStatus, node: str, level: Sequence[str]) -> st
         return "shared outlet"
     if any(each.sbd == "missing" for each in findings):
         return "no sbd daemon"
+    if any(each.sbd == "unknown" for each in findings):
+        return "no report of sbd"
     return "wrong sbd slot" if any(each.wrong_slot for each in findings) else ""
 
 

@@ -87,7 +87,7 @@ class _ReportedSbd(SbdCoverage):
 
     def __init__(self, reported: FencingStatus | None) -> None:
         findings = reported.findings if reported else ()
-        self._missing = {(each.device, each.node) for each in findings if each.sbd == "missing"}
+        self._states = {(each.device, each.node): each.sbd for each in findings if each.sbd and each.sbd != "running"}
         self._lost = {(each.device, each.node) for each in findings if each.sbd == "running"}
         self._waits = reported.sbd_lease_waits if reported else {}
         self._slots = reported.sbd_slots if reported else {}
@@ -102,7 +102,7 @@ class _ReportedSbd(SbdCoverage):
         return self._waits.get(node, 0)
 
     def state(self, device: Device, node: str) -> SbdState:
-        return "missing" if (device.id, node) in self._missing else "unknown"
+        return self._states.get((device.id, node), "running")
 
 
 class Fencer:

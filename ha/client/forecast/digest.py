@@ -97,7 +97,8 @@ def _fencing(cluster: Cluster, fencing: FencingStatus | None) -> Iterator[object
     if fencing is None or not cluster.fencing_enabled:
         return
     yield bool(disarmed_for_s(cluster.options, cluster.now)), sorted(fencing.watchdogs.items())
-    yield sorted((each.device, each.node) for each in fencing.findings if each.sbd == "missing" or each.wrong_slot)
+    unproven = (each for each in fencing.findings if each.sbd in ("missing", "unknown") or each.wrong_slot)
+    yield sorted((each.device, each.node) for each in unproven)
     if lost := sorted((each.device, each.node) for each in fencing.findings if each.sbd == "running"):
         yield lost
     failed = {base.xml_id for each in cluster.failed if (base := cluster.find(each.resource_id)) and base.fence_device}

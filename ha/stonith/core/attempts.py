@@ -134,7 +134,7 @@ class Attempts:
             request.failures.append(f"{device}: only the target itself may use this device")
             if request.remote and action == "on":
                 request.failures.append("a remote node cannot run fence agents")
-        self._registry.sbd.warn_if_unknown(self._registry.device(device), request.target, action)
+        self._registry.sbd.warn_if_slot_is_unknown(self._registry.device(device), request.target, action)
         self._try_next(request)
 
     def _check_level(self, request: Request, devices: tuple[str, ...]) -> None:
@@ -282,7 +282,8 @@ class Attempts:
         if not message.ok:
             self.fail_attempt(request, message.reason)
             return
-        if objection := self._registry.objection(request.attempt.device, request.target, request.attempt.action):
+        step = request.attempt
+        if objection := self._registry.objection(step.device, step.target, step.action, has_run=True):
             request.candidates = []  # the target's sbd report arrived while the agent ran
             self.fail_attempt(request, objection)
             return

@@ -216,9 +216,17 @@ class DeviceCalls:
 
         task.on_end, task.skip_reason = on_end, skip_reason
 
+        def on_key_checked(reason: str) -> None:
+            if reason:
+                on_end(FenceAgentResult(ok=False, fate="error", reason=reason))
+            else:
+                self._executor.submit(task)
+
         def on_checked(reason: str) -> None:
             if reason:
                 on_end(FenceAgentResult(ok=False, fate="unable", reason=reason))
+            elif device.removes_key(step.action) and not self._log.is_fenced_by(device.id, step.target):
+                self._host_checks.check_key(replace(check, on_answer=on_key_checked))
             else:
                 self._executor.submit(task)
 
@@ -255,7 +263,9 @@ class DeviceCalls:
 
     def _checked(self, fence: Task, result: FenceAgentResult) -> FenceAgentResult:
         """Turn the agent's success into a failure if a report has shown meanwhile that sbd misses the message."""
-        objection = self._registry.objection(fence.device.id, fence.target, fence.action) if result.ok else ""
+        if not result.ok:
+            return result
+        objection = self._registry.objection(fence.device.id, fence.target, fence.action, has_run=True)
         return replace(result, ok=False, rc=FAILURE, reason=objection) if objection else result
 
     def _announce_for_coordinator(

@@ -51,5 +51,11 @@ class FenceLog:
         """Return the events of `target`, or all events for "", oldest first."""
         return [event for event in self._events if target in ("", event.target)]
 
+    def is_fenced_by(self, device: str, target: str) -> bool:
+        """Return True if the device has fenced the target, and has not unfenced it since."""
+        done = (each for each in reversed(self.of(target)) if each.state == "success")
+        last = next((each for each in done if device in each.device.split(",")), None)
+        return last is not None and last.action != "on"
+
     def _persist(self) -> None:
         self._outbox.emit(Persist(HISTORY, encode(History(self._events))))

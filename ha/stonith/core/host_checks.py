@@ -10,6 +10,9 @@ Rule. A device without a static list is used only for a target that it has just 
       └── fails ──► the last good list decides
                        └── there is none ──► status, unless dynamic-list is set or the agent ignores the target's name
 
+An agent that removes a reservation key also succeeds if the target uses another key. So the key must be registered
+before the call, unless the history shows that the device has removed it already.
+
 Source: Pacemaker's fenced, which also trusts a list for a minute.
 """
 
@@ -22,6 +25,7 @@ from msgspec import Struct
 from ha.stonith.core.executor import Executor, OnEnd, Priority, Task
 from ha.stonith.core.registry import Registry
 from ha.stonith.model.device import Device
+from ha.stonith.model.device_test import reports_off
 from ha.stonith.model.execution import FenceAgentResult
 from ha.stonith.msg import FenceAction
 
@@ -54,6 +58,19 @@ class HostChecks:
             self._call(check, "list", lambda result: self._on_list(check, result, "status" in actions))
         else:
             self._ask_status(check)
+
+    def check_key(self, check: HostCheck) -> None:
+        """Answer whether the target's reservation key is registered, which the agent reports as the status "on"."""
+
+        def on_end(result: FenceAgentResult) -> None:
+            if result.ok:
+                check.on_answer("")
+            elif reports_off(result):
+                check.on_answer(f"the key of {check.target} is not registered, so its removal would prove nothing")
+            else:
+                check.on_answer(f"the device cannot read the key of {check.target}: {result.reason}")
+
+        self._call(check, "status", on_end)
 
     def _on_list(self, check: HostCheck, result: FenceAgentResult, may_ask_status: bool) -> None:
         registry, device = self._registry, check.device

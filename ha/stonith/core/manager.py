@@ -365,7 +365,7 @@ class FenceManager:
         fenced = message.fenced
         for device in fenced.device.split(",") if fenced.ok else ():
             # Coordinated by release 0.1.0.
-            if objection := self._registry.objection(device, fenced.target, fenced.action):
+            if objection := self._registry.objection(device, fenced.target, fenced.action, has_run=True):
                 self._outbox.log(
                     "error", f"ignoring the {fenced.action} of {fenced.target} that {node} coordinated: {objection}"
                 )

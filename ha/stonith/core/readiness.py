@@ -9,6 +9,7 @@ from ha.stonith.core.cluster import Cluster
 from ha.stonith.core.device_tests import DeviceTests
 from ha.stonith.core.history import FenceLog
 from ha.stonith.core.registry import Registry
+from ha.stonith.model.fence_devices import NO_REMOTE_SBD
 from ha.stonith.model.plan import fencing_ends_machine, make_plan, sbd_devices_for
 from ha.stonith.model.sbd import remedy, sbd_devices
 from ha.stonith.model.shared_outlets import map_remedy
@@ -125,17 +126,19 @@ def _sbd_findings(registry: Registry, node: str) -> Iterator[Finding]:
             what = f"{device.id} cannot fence {node}: {mistake.reason}"
             yield Finding(what, mistake.remedy, node=node, device=device.id, wrong_slot=True)
             if state == "unknown":
-                continue  # the findings for this state warn that the fencing counts
-        if node in registry.configuration.remote_nodes and state != "missing":
-            what = f"remote node {node} cannot report whether sbd runs there: a fence by {device.id} counts regardless"
-            yield Finding(what, f"make sure that sbd runs on {node}", node=node, device=device.id, sbd="unknown")
+                continue
+        if node in registry.configuration.remote_nodes:
+            what, advice = f"{device.id} cannot fence {node}: {NO_REMOTE_SBD}", f"add another fence device for {node}"
+            yield Finding(what, advice, node=node, device=device.id, sbd="unknown")
         elif state == "missing":
             starts = ", and no resources start there" if registry.configuration.options.enabled else ""
             what = f"no sbd daemon on {node} watches the disk of {device.id}: that device cannot fence {node}{starts}"
             yield Finding(what, remedy(device, node), node=node, device=device.id, sbd=state)
         elif state == "unknown":
-            what = f"{node} has not reported whether sbd runs there: a fence by {device.id} counts even if it does not"
-            advice = f"make sure that sbd runs on {node}; a node reports once it has joined with a release after 0.1.0"
+            what = f"{device.id} cannot fence {node}, which has not reported that sbd runs there"
+            advice = (
+                f"start {node} with sbd; if it must be fenced first, switch it off, and run: ha fencing confirm {node}"
+            )
             yield Finding(what, advice, node=node, device=device.id, sbd=state)
 
 

@@ -3,12 +3,12 @@
 
 Problem. fence_sbd only writes a message to a disk. It succeeds whether or not a daemon on the target reads it.
 
-Rule. A fence by such a device does not count for a node that has reported that no sbd watches the device's disks.
-Nor does it count if the reported slots do not fit the device as it is configured now (`ha.stonith.model.sbd_slot`).
+Rule. A fence by such a device counts only for a node that has reported that sbd watches the device's disks.
+It does not count if the reported slots do not fit the device as it is configured now (`ha.stonith.model.sbd_slot`).
 
 * A report holds for one node incarnation, and is durable.
 * A member reports for itself. Reports of absent nodes are passed on, and the latest one wins.
-* A node without a report (release 0.1.0, or never seen) is fenced with a warning. So is one that names no slot.
+* A node whose report names no slot is fenced with a warning.
 * A cluster that has never had such a device or a lease sends and stores nothing.
 
 A report also announces the wait for its node's lease (`sbd_lease`), and confirms the waits of the other nodes. Both
@@ -81,13 +81,10 @@ class SbdReports(SbdCoverage):
             return report.slot_failure
         return "no slot has been reported, and releases before 0.5.0 report none"
 
-    def warn_if_unknown(self, device: Device | None, target: str, action: str) -> None:
+    def warn_if_slot_is_unknown(self, device: Device | None, target: str, action: str) -> None:
         if device is None or action == "on" or not uses_sbd(device):
             return
-        if self.state(device, target) == "unknown":
-            text = f"{target} has not reported whether sbd runs there; the fence by {device.id} works only if it does"
-            self._outbox.log("warning", text)
-        elif reason := self.why_slot_is_unknown(target):
+        if reason := self.why_slot_is_unknown(target):
             text = f"the fence by {device.id} counts although the slot of sbd on {target} was not checked: {reason}"
             self._outbox.log("warning", text)
 

@@ -25,6 +25,9 @@ QUERY_TIMEOUT_MS = 60_000
 FENCE_WATCHDOG = "fence_watchdog"
 """The agent that stands for a node's own watchdog. It is never called: stonithd waits instead."""
 
+KEY_AGENTS = frozenset({"fence_scsi", "fence_mpath"})
+"""The agents that remove a node's reservation key from its disks. They also succeed if that key is not registered."""
+
 FENCE_LEGACY = "fence_legacy"
 """Pacemaker's wrapper for Linux-HA plug-ins. It takes the target from `nodename` and exports all other options."""
 EXTERNAL = "external/"
@@ -95,6 +98,9 @@ class Device(Struct, frozen=True):
     def needs_unfencing(self, metadata: AgentCapabilities) -> bool:
         """Return True if the device blocks a node's access to a disk or port, so that the node needs unfencing."""
         return self.provides_unfencing or metadata.unfences
+
+    def removes_key(self, action: str) -> bool:
+        return self.agent in KEY_AGENTS and action != "on"
 
     def may_run_on(self, node: str) -> bool:
         return node not in self.banned and (self.only is None or node in self.only)

@@ -20,6 +20,7 @@ from ha.stonith.msg import FenceAction
 UNREADABLE = AgentCapabilities(known=False)
 NO_REMOTE_WATCHDOG = "stonith-watchdog-timeout does not apply to a remote node, which needs a fence device"
 """pacemaker-remoted does not report whether a watchdog would reset its host."""
+NO_REMOTE_SBD = "a remote node cannot report whether sbd runs there"
 
 
 class FenceDevices:
@@ -52,15 +53,20 @@ class FenceDevices:
         watchdog = self.configuration.watchdog
         return watchdog if device_id == watchdog.id else self.configuration.devices.get(device_id)
 
-    def objection(self, device_id: str, target: str, action: str) -> str:
+    def objection(self, device_id: str, target: str, action: str, *, has_run: bool = False) -> str:
         """Return why the device would hit another node, or would succeed with the target running, or else ""."""
         if device_id == self.configuration.watchdog.id and target in self.configuration.remote_nodes:
             return NO_REMOTE_WATCHDOG
         device = self.configuration.devices.get(device_id)
         if device is None or (action == "on" and device.needs_unfencing(self.metadata(device.agent))):
             return ""
-        shared = self.shared_outlet(device, target)
-        return str(shared) if shared else self._sbd.objection(device, target, action)
+        if shared := self.shared_outlet(device, target):
+            return str(shared)
+        if action == "on" or not uses_sbd(device):
+            return ""
+        if target in self.configuration.remote_nodes:
+            return NO_REMOTE_SBD
+        return self._sbd.objection(device, target, has_run=has_run)
 
     def shared_outlet(self, device: Device, target: str) -> SharedOutlet | None:
         """Return an outlet of the target that the device's map also gives to another node.
@@ -144,16 +150,13 @@ class FenceDevices:
 
     def longest_wait_ms(self, device: Device, target: str, action: FenceAction, timeout_ms: int) -> int:
         """Return how long the host check and the delay may hold up a call whose own timeout is `timeout_ms`."""
-        check_ms = sum(device.timeout_ms(each, timeout_ms) for each in self.check_actions(device, target, action))
+        key_checks = ("status",) if device.removes_key(action) else ()
+        checks = (*self.check_actions(device, target, action), *key_checks)
+        check_ms = sum(device.timeout_ms(each, timeout_ms) for each in checks)
         return check_ms + device.longest_delay_ms(target)
 
-    def delays_differ(self, first: str, second: str) -> bool:
-        """Return True if the devices' fixed delays favour one of two nodes in a fence race."""
-        return self._fixed_delay_ms(first) != self._fixed_delay_ms(second)
-
-    def _fixed_delay_ms(self, target: str) -> int:
-        """Return the longest fixed delay that any of the target's devices has for it."""
-        return max((device.fixed_delay_ms(target) for device in self.devices_for(target)), default=0)
+    def delays(self, target: str) -> Delays:
+        return delays_for(target, self.devices_for(target))
 
     def devices_for(self, target: str, action: FenceAction = "reboot") -> list[Device]:
         """Return the devices to try for the target: those known to reach it, then those that may, each sorted by id.

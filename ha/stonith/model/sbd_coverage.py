@@ -6,7 +6,6 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 
 from ha.stonith.model.device import Device
-from ha.stonith.model.sbd import uses_sbd
 from ha.stonith.model.sbd_slot import SlotMistake, find_mistake
 from ha.stonith.msg import SbdSlot, SbdState
 
@@ -34,11 +33,14 @@ class SbdCoverage(ABC):
         }
         return find_mistake(device, target, slots)
 
-    def objection(self, device: Device | None, target: str, action: str) -> str:
-        """Return why the device's success would not mean that the target is down, or "" if it would."""
-        if device is None or action == "on" or not uses_sbd(device):
-            return ""
-        if self.state(device, target) == "missing":
+    def objection(self, device: Device, target: str, *, has_run: bool) -> str:
+        """Return why an sbd device's success would not mean that the target is down, or "" if it would.
+
+        A report is not needed once the agent `has_run`, because the target's reset and new start discard it.
+        """
+        state = self.state(device, target)
+        if state == "missing":
             return f"{target} has reported that no sbd daemon watches the disk, so nothing would reset it"
-        mistake = self.slot_mistake(device, target)
-        return mistake.reason if mistake else ""
+        if mistake := self.slot_mistake(device, target):
+            return mistake.reason
+        return f"{target} has not reported that sbd runs there" if state == "unknown" and not has_run else ""

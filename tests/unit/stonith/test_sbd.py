@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A fence by fence_sbd counts only for a node that has not reported its sbd daemon missing."""
+"""A fence by fence_sbd counts only for a node that has reported its sbd daemon."""
 
 from __future__ import annotations
 
 import pytest
+from lxml import etree
 
+from ha.client.fence_state.prediction import Fencer
 from ha.lib.machine import Received, Remote
 from ha.lib.sbd.model import Daemon
 from ha.stonith.model.device import Device
@@ -167,15 +169,29 @@ def test_a_report_that_arrives_while_the_agent_runs_voids_the_fence():
     assert len(world.called()) == 1
 
 
-def test_a_node_that_comes_back_with_an_older_release_is_fenced_with_a_warning():
+def test_a_node_without_a_report_is_not_fenced():
     world = cluster("n1", "n2")
     world.lost_mail = lambda sender, to, message: sender == "n3" and isinstance(message, SelfFencers)
     world.lives["n3"] = "second"
     world.new_view("n1", "n2", "n3")
     world.lose("n3")
     assert sbd_findings(world) == {"n3": "unknown"}
-    assert fence_n3(world).ok
-    assert any(note.level == "warning" and "sbd" in note.text for note in world.nodes["n1"].notes)
+    assert "n3 has not reported that sbd runs there" in fence_n3(world).reason
+    assert world.called() == []
+    reported = world.nodes["n1"].replies[-1]
+    fencer = Fencer(etree.fromstring(f"<cib>{world.configuration}</cib>"), 0, reported)
+    assert [node for node in world.names if fencer.obstacle(node, world.names, quorate=True)] == ["n3"]
+
+
+def test_a_fencing_counts_although_its_target_has_started_again_and_not_reported_yet():
+    world = cluster("n1", "n2", "n3")
+    world.lose("n3")
+    world.nodes["n1"].fences("n3")
+    world.advance(50)
+    world.lives["n3"] = "second"
+    world.new_view("n1", "n2", "n3")
+    world.advance(10_000)
+    assert world.nodes["n1"].fenced()[-1].ok
 
 
 def test_an_older_coordinator_cannot_run_or_confirm_fencing_of_a_node_without_sbd():

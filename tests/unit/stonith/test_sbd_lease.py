@@ -176,11 +176,12 @@ def test_a_restarted_gatewayd_gets_the_rest_of_the_lease():
 @pytest.mark.parametrize("has_new_incarnation", [False, True])
 def test_a_fencing_counts_after_the_wait(has_new_incarnation):
     world = cluster()
-    if has_new_incarnation:  # which has not reported yet
-        world.nodes["n3"].up, world.lives["n3"] = False, "second"
-        world.new_view("n1", "n2", "n3")
     world.lose("n3")
     world.nodes["n1"].fences("n3", timeout_ms=5_000)
+    if has_new_incarnation:  # which is lost before it has reported
+        world.lives["n3"] = "second"
+        world.new_view("n1", "n2", "n3")
+        world.lose("n3")
     world.advance(WAIT_MS - 100)
     assert world.nodes["n1"].fenced() == []
     world.advance(1_200)
