@@ -298,6 +298,8 @@ class Cluster:
                 continue
             if not state.idle and not (state.fsm == FOLLOWING and state.dc):
                 found.append(f"{node.name} is in {state.fsm} with DC {state.dc or 'unknown'}")
+            elif state.is_survivor and state.is_fencing_peer and not state.peer_failure:
+                found.append(f"{node.name} has yet to fence its peer")
         return found
 
     def places(self) -> dict[str, list[str]]:

@@ -30,6 +30,30 @@ class RemoteTarget(msgspec.Struct, frozen=True):
     is_connected: bool = False
 
 
+RaceRole = Literal["dc", "follower", "unsettled"]
+"""A node's part before it lost its peer. It is "unsettled" if the two had not agreed on a DC, or it does not know."""
+
+
+class Race(msgspec.Struct, frozen=True, kw_only=True):
+    """What the crmd knows about the race in which two nodes fence each other (`ha.stonith.model.fence_race`)."""
+
+    role: RaceRole
+    lead_ms: int
+    has_first_name: bool = False
+    priority_delay_ms: int = 0
+    """priority-fencing-delay, or 0 if no resource has a priority."""
+    priority: Literal["lower", "equal", "higher"] = "equal"
+    """The total priority of this node's resources against the peer's. It is "equal" without a priority delay."""
+    is_unfit: bool = False
+    """This node could not run the peer's services."""
+    is_peer_older: bool = False
+    """The peer runs release 0.5.0."""
+
+    @property
+    def gives_way(self) -> bool:
+        return self.is_unfit or self.priority == "lower"
+
+
 class FenceNode(Message, frozen=True, kw_only=True):
     """Asks stonithd to fence `target`. Sent by the DC's crmd or a client, and always answered by one Fenced.
 
@@ -41,10 +65,8 @@ class FenceNode(Message, frozen=True, kw_only=True):
     action: FenceAction
     timeout_ms: int
     delay_ms: int = 0
-    race_delay_ms: int = 0
-    """A delay that makes this side of a partition lose a fence race. Ignored if the devices' delays pick a winner."""
-    wins_race: bool = False
-    """The peer has the race delay. The random part of the devices' delays is then left out, unless that is ignored."""
+    race: Race | None = None
+    """Set if the target may be fencing this node too. The random part of the devices' delays is then left out."""
     skips_delays: bool = False
     """The devices' pcmk_delay_base and pcmk_delay_max do not apply."""
     view: ViewId | None = None

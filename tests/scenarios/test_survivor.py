@@ -252,7 +252,7 @@ def test_a_lost_ticket_stops_resources(policy):
 )
 def test_a_node_whose_peer_can_take_over_stops(lines, options):
     pair = Pair(*lines, *service("a", "n2"), **options)
-    pair.split()
+    pair.split(20)
     assert "stop a n2" in pair.calls
     assert pair.cib("n2").get("have-quorum") == "0"
 
@@ -327,8 +327,8 @@ def seconds_until_off(pair, node):
     return round((pair.world.agenda.now_us - began) / 1e6)
 
 
-@pytest.mark.parametrize(("deadtime", "delay"), [("1", 2), ("15", 8)])
-def test_the_node_that_was_not_the_dc_waits_for_at_most_eight_seconds(deadtime, delay):
+@pytest.mark.parametrize(("deadtime", "delay"), [("1", 10), ("15", 10)])
+def test_the_node_that_was_not_the_dc_waits_for_ten_seconds(deadtime, delay):
     pair = Pair(SWITCH, *service("a", "n1"), deadtime=deadtime)
     pair.break_switch(SwitchFault("fails", "n2"))
     assert seconds_until_off(pair, "n1") == delay

@@ -24,7 +24,7 @@ def test_a_reloaded_survivor_keeps_its_resources_and_takes_over_after_the_fencin
     pair.run(5)
     assert pair.calls == []
     pair.behave()
-    pair.run(15)
+    pair.run(35)  # the new crmd does not know that it was the DC, and takes a late turn in the fence race
     assert pair.calls == ["start db n1"]
 
 

@@ -154,7 +154,7 @@ def test_a_change_that_the_peer_may_have_is_not_called_refused(is_dc):
     pair.power_off(pair.peer)
     call = pair.set(1)
     pair.lose_peer(SwitchFault("fails"))
-    outcome = pair.await_outcome(call, 10)
+    outcome = pair.await_outcome(call, 20)
     assert (outcome.outcome, outcome.rc, pair.value()) == ("unknown", 124, "") and "switch refused" in outcome.reason
 
 

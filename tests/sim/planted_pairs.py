@@ -37,7 +37,7 @@ class FearlessCrmd(Misinformed):
 
 
 class PatientStonith(Misinformed):
-    worker, kind, changes = "stonithd", FenceNode, (("race_delay_ms", 10_000),)
+    worker, kind, changes = "stonithd", FenceNode, (("delay_ms", 100_000),)
 
 
 class StubbornLoser(Planted):

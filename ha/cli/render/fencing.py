@@ -99,8 +99,13 @@ def _survival_lines(survivals: Sequence[Survival]) -> Iterator[str]:
                 f"If {each.node} loses {each.peer} and cannot fence it, no-quorum-policy applies, because "
                 f"{each.node} has a watchdog, or a fence device that is not known to end the machine."
             )
-    if survivals and (delay_ms := survivals[0].race_delay_ms):
-        yield f"No fixed delay favours a node, so the one that is not the DC fences {delay_ms / 1000:g} s later."
+    waiting = [each for each in survivals if each.race_delay_ms]
+    for each in waiting[:1]:
+        delay = f"{each.race_delay_ms / 1000:g} s"
+        if len(waiting) > 1:
+            yield f"No fixed delay favours a node, so the one that is not the DC fences {delay} later."
+        else:
+            yield f"The fixed delay that favours {each.peer} is short, so {each.node} waits {delay} more."
 
 
 def _rows(answer: FencingStatus, now_s: float) -> Iterator[tuple[str | Styled, ...]]:

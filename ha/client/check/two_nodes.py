@@ -19,7 +19,7 @@ from ha.lib.directives import ConfigError
 from ha.pe.model.cluster import Cluster
 from ha.root import Root
 from ha.stonith.model.configuration import ConfigurationError
-from ha.stonith.model.device import Device
+from ha.stonith.model.fence_race import MIN_SKEW_MS, automatic_lead_ms, delays_for
 from ha.stonith.msg import FenceEvent
 
 
@@ -68,20 +68,22 @@ def race_findings(root: Root, ha_cf: HaCf | None, cluster: Cluster) -> Iterator[
 
 
 def slow_fencing(cluster: Cluster, events: Sequence[FenceEvent], deadtime_ms: int) -> Iterator[Problem]:
-    """Yield a warning if only the race delay decides a fence race, and a device has needed longer than that."""
+    """Yield a warning if a device has needed longer than the lead in a fence race covers."""
     nodes, fencer = cluster_nodes(cluster), Fencer(cluster.document.root, cluster.now)
     devices = {node: fencer.devices_for(node) for node in nodes}
     times = [
-        (each.exec_ms - max(_agent_delay_ms(device, each.target) for device in used), each.device)
+        (each.exec_ms - max(device.agent_delay_ms for device in used), each.device)
         for each in events
         if each.state == "success" and each.action != "on"
         if (used := [device for device in devices.get(each.target, ()) if device.id in each.device.split(",")])
     ]
     took_ms, slowest = max(times, default=(0, ""))
-    delay_ms = two_nodes.race_delay_ms(deadtime_ms)
-    if took_ms <= delay_ms or not fencer.has_even_delays(*nodes) or _priority_delay_ms(cluster) > took_ms:
+    fixed_ms = {node: delays_for(node, devices[node]).longest_ms for node in nodes}
+    difference_ms = max(fixed_ms.values()) - min(fixed_ms.values())
+    delay_ms = max(automatic_lead_ms(deadtime_ms), difference_ms, _priority_delay_ms(cluster))
+    if took_ms + MIN_SKEW_MS <= delay_ms:
         return
-    favoured = next(node for node in nodes if devices[node])
+    favoured = max((node for node in nodes if devices[node]), key=fixed_ms.__getitem__)
     device = devices[favoured][0]
     delay_s = -(-(device.delay_base_ms(favoured) + 2 * took_ms) // 1000)
     unset = " --unset pcmk_delay_max" if "pcmk_delay_max" in device.parameters else ""
@@ -91,11 +93,6 @@ def slow_fencing(cluster: Cluster, events: Sequence[FenceEvent], deadtime_ms: in
     )
     command = f"ha resource set {device.id} pcmk_delay_base={favoured}:{delay_s}s{unset}"
     yield warning("fence-race", nodes, text, f"give the node that should survive a fixed delay: {command}")
-
-
-def _agent_delay_ms(device: Device, target: str) -> int:
-    """Return the part of the fixed delay that counts in the agent's run time."""
-    return device.fixed_delay_ms(target) - device.delay_base_ms(target)
 
 
 def cluster_nodes(cluster: Cluster) -> list[str]:

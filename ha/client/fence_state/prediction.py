@@ -22,11 +22,12 @@ from ha.stonith.model.configuration import parse_configuration
 from ha.stonith.model.device import Device, attempt_timeout_ms
 from ha.stonith.model.execution import FenceMetadata
 from ha.stonith.model.fence_devices import NO_REMOTE_WATCHDOG, FenceDevices
+from ha.stonith.model.fence_race import race_wait_ms
 from ha.stonith.model.plan import Step, attempt_limit_ms, executors, fencing_ends_machine, make_plan, step_timeout_ms
 from ha.stonith.model.sbd import uses_sbd
 from ha.stonith.model.sbd_coverage import SbdCoverage
 from ha.stonith.model.watchdog_reliance import NEEDS_QUORUM, why_no_peer_relies
-from ha.stonith.msg import FenceAction, FencingStatus, SbdSlot, SbdState
+from ha.stonith.msg import FenceAction, FencingStatus, Race, SbdSlot, SbdState
 
 CHECK_DEVICES = "check the devices and their constraints: ha fencing status; after a repair: ha fencing drill"
 ASSUMED_WATCHDOG_TIMEOUT_MS = 60_000
@@ -186,9 +187,10 @@ class Fencer:
         has_lease = self.watchdog_wait_ms and self._watchdogs.wait_ms(key)
         return not has_lease and fencing_ends_machine(self._registry(key), key)
 
-    def has_even_delays(self, node: str, peer: str) -> bool:
-        """Return True if the devices' fixed delays favour neither of two nodes, so that the race delay applies."""
-        return not self._registry(node_key(node)).delays_differ(node_key(node), node_key(peer))
+    def race_wait_ms(self, race: Race, node: str, peer: str) -> int:
+        """Return how long one of two nodes waits before the delay of the device that fences its peer begins."""
+        registry = self._registry(node_key(node))
+        return race_wait_ms(race, registry.delays(node_key(peer)), registry.delays(node_key(node)))
 
     def devices_for(self, target: str) -> list[Device]:
         """Return the configured devices that can or may fence the target."""

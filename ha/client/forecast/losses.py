@@ -21,7 +21,7 @@ from ha.crm.model.configuration import Configuration
 from ha.crm.model.priorities import weight_of
 from ha.crm.model.recovery.verdict import WaitUntil
 from ha.crm.model.takeover import detection_skew_ms
-from ha.crm.model.two_nodes import fences_for_quorum, keeps_resources, peer_delays_ms
+from ha.crm.model.two_nodes import fences_for_quorum, keeps_resources, race_of
 from ha.pe.model.commitments import StopCommitment
 from ha.pe.simulate.edited_cib import EditedCib
 
@@ -118,8 +118,8 @@ class Membership:
         own_weight, peer_weight = (
             weight_of(self._takeover.record_of(each).resources, configuration.priorities) for each in (survivor, peer)
         )
-        priority_ms, race_ms = peer_delays_ms(configuration, own_weight, peer_weight, deadtime_ms, was_dc=False)
-        loss.wait_ms = max(priority_ms, race_ms if self._fencer.has_even_delays(survivor, peer) else 0) + fence.bound_ms
+        races = (race_of(configuration, role, own_weight, peer_weight, deadtime_ms) for role in ("dc", "follower"))
+        loss.wait_ms = max(self._fencer.race_wait_ms(race, survivor, peer) for race in races) + fence.bound_ms
         cib.set_node(peer, up=False)
         cib.forget_node(peer)
         return True

@@ -33,7 +33,7 @@ class Survival(Struct, frozen=True):
     keeps_resources: bool
     """It keeps them while the peer is not fenced. Otherwise no-quorum-policy applies."""
     race_delay_ms: int
-    """How long it waits before it fences, if it was not the DC and no priority decides."""
+    """How long it waits in addition to the fixed delays, if it was not the DC and no priority decides."""
 
 
 class Violation(Problem, frozen=True, kw_only=True):

@@ -12,7 +12,7 @@ from ha.client.proposals import read_cluster
 from ha.client.rehearsal.model import Survival
 from ha.client.rehearsal.source import Source, read_source
 from ha.crm.model.configuration import read_configuration
-from ha.crm.model.two_nodes import race_delay_ms
+from ha.crm.model.two_nodes import race_of
 from ha.pe.simulate.edited_cib import EditedCib
 from ha.root import Root
 
@@ -29,8 +29,8 @@ def survivals(source: Source, now_s: int) -> list[Survival]:
     if not (settings.is_pair and configuration.stonith_enabled):
         return []
     fencer, nodes = fencer_of(cib, settings, now_s), sorted(settings.votes)
-    delay_ms = race_delay_ms(settings.timing.deadtime_ms) if fencer.has_even_delays(*nodes) else 0
+    race = race_of(configuration, "follower", 0, 0, settings.timing.deadtime_ms)
     return [
-        Survival(node, peer, would_keep(node, configuration, None, fencer), delay_ms)
+        Survival(node, peer, would_keep(node, configuration, None, fencer), fencer.race_wait_ms(race, node, peer))
         for node, peer in (nodes, nodes[::-1])
     ]

@@ -251,6 +251,7 @@ class Controller:
     def _on_role_change(self, change: RoleChange) -> None:
         if isinstance(change, Elected | Following):
             self.member.shutdown.drop_permission()
+            self.member.membership.last_dc = self.member.role.dc_node
         if isinstance(change, Elected):
             self._on_elected()
         elif isinstance(change, Deposed):
@@ -323,7 +324,7 @@ class Controller:
         member, dc = self.member, self.dc
         if lost := [node for node in view.lost if node not in view.left]:
             member.timeline.on_nodes_lost(lost, view)
-        stayed = member.membership.on_new_view(view, was_dc=dc is not None)
+        stayed = member.membership.on_new_view(view, voters=dc.joins.joiners if dc is not None else None)
         if dc is not None:
             dc.on_new_view(view, stayed)
         member.losses.on_view(view, self._context.now)

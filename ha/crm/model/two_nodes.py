@@ -5,11 +5,15 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from msgspec.structs import replace
+
 from ha.crm.model.configuration import Configuration
 from ha.pe.model.commitments import StopCommitment
+from ha.stonith.model.fence_race import automatic_lead_ms
+from ha.stonith.msg import Race, RaceRole
 
-RACE_DELAY_DEADTIMES = 2
-MAX_RACE_DELAY_MS = 8_000
+TAKES_TURNS_SINCE = "3.19.5.6"
+"""The first PROTOCOL_VERSION whose nodes follow `ha.stonith.model.fence_race`."""
 
 
 def is_pair(votes: Mapping[str, int], *, has_two_node_rule: bool, has_tie_breaker: bool) -> bool:
@@ -22,30 +26,13 @@ def fences_for_quorum(configuration: Configuration, node_count: int, *, is_quora
     return node_count == 2 and not is_quorate and configuration.stonith_enabled
 
 
-def race_delay_ms(deadtime_ms: int) -> int:
-    """Return how long the node that was not the DC waits in a split, so that the two do not fence each other.
-
-    stonithd ignores this delay if the devices have different fixed delays for the two nodes.
-    """
-    return min(RACE_DELAY_DEADTIMES * deadtime_ms, MAX_RACE_DELAY_MS)
-
-
-def peer_delays_ms(
-    configuration: Configuration,
-    own_weight: int,
-    peer_weight: int,
-    deadtime_ms: int,
-    *,
-    was_dc: bool,
-    is_peer_off: bool = False,
-) -> tuple[int, int]:
-    """Return the priority delay and the race delay. The race delay applies only if priorities do not decide.
-
-    There is no race with a peer that its fence device has reported as off.
-    """
-    if configuration.priority_fencing_delay_ms and own_weight != peer_weight:
-        return (configuration.priority_fencing_delay_ms if peer_weight > own_weight else 0), 0
-    return 0, (0 if was_dc or is_peer_off else race_delay_ms(deadtime_ms))
+def race_of(configuration: Configuration, role: RaceRole, own_weight: int, peer_weight: int, deadtime_ms: int) -> Race:
+    """Return a node's standing in the fence race. The weights are the total priorities of the nodes' resources."""
+    delay_ms = configuration.priority_fencing_delay_ms if configuration.priorities else 0
+    race = Race(role=role, lead_ms=automatic_lead_ms(deadtime_ms), priority_delay_ms=delay_ms)
+    if not delay_ms or own_weight == peer_weight:
+        return race
+    return replace(race, priority="lower" if own_weight < peer_weight else "higher")
 
 
 def committed_policy(configuration: Configuration, *, is_pair: bool) -> str:

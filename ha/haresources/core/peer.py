@@ -14,8 +14,11 @@ FENCE_AGAIN = "fence-again"
 """The timer that starts or retries the recovery of a lost peer (`lost_peer`)."""
 RECOVERY_DELAY_MS = 200
 """The wait before a lost peer is recovered. A Heartbeat 3.0.6 that restarts appears dead for a moment."""
-FENCE_RACE_DELAY_MS = 500
-"""An extra wait for the node whose name sorts last, so that two nodes that lose each other do not both get fenced."""
+FENCE_RACE_DELAY_MS = 10_000
+"""An extra wait for the node whose name sorts last, so that two nodes that lose each other do not both get fenced.
+
+It covers a device that takes 8 s, and nodes that notice the split 2 s apart.
+"""
 
 
 class Peer:

@@ -15,8 +15,8 @@ from ha.sim.fencing_faults import DEVICE, SPARE
 NODES = ("n1", "n2")
 SBD_DISK = "/dev/a"
 STORAGE = f"{STORAGE_AGENT} meta provides=unfencing"
-RACE_DELAY_MS = 8_000
-"""The most that the cluster may add to the configured delays."""
+LEAD_MS = 10_000
+"""The least time between two turns in a fence race, with a deadtime of up to 16 s."""
 AGENT_TIMEOUT_MS = 25_000
 
 Means = Literal["power", "power or storage", "power or watchdog", "storage", "sbd", "watchdog", "none"]
@@ -77,11 +77,14 @@ class Pair(Struct, frozen=True):
         return not self.keeps_resources(node) and self.policy not in ("freeze", "ignore")
 
     def longest_wait_ms(self, target: str) -> int:
-        """Return how long the other node may wait before it calls the first fence agent."""
+        """Return how long the other node may wait before it calls the first fence agent.
+
+        That is the last of five turns, which a node takes after a restart of its crmd.
+        """
         delay_ms = self.delay_s * 1_000 if self.delay else 0
         if self.delay == "for n1":
-            return delay_ms if target == "n1" else 0
-        return max(delay_ms, RACE_DELAY_MS) if self.delay == "priority" else delay_ms + RACE_DELAY_MS
+            return max(delay_ms, LEAD_MS) + (0 if target == "n1" else LEAD_MS)
+        return delay_ms + 4 * LEAD_MS
 
     @property
     def lines(self) -> tuple[str, ...]:

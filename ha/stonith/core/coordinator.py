@@ -36,6 +36,7 @@ from ha.stonith.core.request import (
 from ha.stonith.core.started_devices import StartedDevices
 from ha.stonith.core.verdicts import Verdicts
 from ha.stonith.model.device import attempt_timeout_ms
+from ha.stonith.model.fence_race import race_wait_ms
 from ha.stonith.msg import (
     BY_HAND,
     Fenced,
@@ -135,9 +136,7 @@ class Coordinator:
     def _accept(self, message: FenceNode, requester: Requester) -> None:
         """Create the request, and start it now or after its delay."""
         timeout_ms = attempt_timeout_ms(message.timeout_ms)
-        # A delay on each side of a partition could cancel out, and both sides would be fenced.
-        is_even = not self._registry.delays_differ(self._node, message.target)
-        delay_ms = max(0, message.delay_ms, message.race_delay_ms if is_even else 0)
+        delay_ms = max(0, message.delay_ms, self._race_wait_ms(message))
         is_lost = is_automatic(requester) and message.action != "on" and not self._is_reachable(message)
         session = message.remote.session if message.remote else ""
         rate_limit_ms = self._rate_limit.count_loss(message.target, session) if is_lost else 0
@@ -158,7 +157,7 @@ class Coordinator:
             target_incarnation=self._cluster.incarnations.get(message.target, ""),
             remote=message.remote,
             skips_delays=message.skips_delays,
-            skips_random_delay=message.wins_race and is_even,
+            skips_random_delay=message.race is not None,
             cib_version=message.cib_version,
         )
         self._requests[request.key] = request
@@ -180,6 +179,15 @@ class Coordinator:
             self._outbox.arm_in(f"begin {request.key}", delay_ms)
             return
         self.begin(request.key)
+
+    def _race_wait_ms(self, message: FenceNode) -> int:
+        if message.race is None:
+            return 0
+        wait_ms = race_wait_ms(message.race, self._registry.delays(message.target), self._registry.delays(self._node))
+        if wait_ms:
+            text = f"waiting {wait_ms} ms before fencing {message.target}, which may be fencing this node"
+            self._outbox.log("notice", text)
+        return wait_ms
 
     def _is_reachable(self, message: FenceNode) -> bool:
         """Return True if the target is a member, or a remote node that is connected."""

@@ -199,9 +199,13 @@ class Device(Struct, frozen=True):
             text = parse_host_map(text).get(target, "")
         return min(duration_ms(text), self._delay_max_ms or MAX_DURATION_MS)
 
+    @property
+    def agent_delay_ms(self) -> int:
+        """The parameter `delay`, for which the agent itself waits."""
+        return duration_ms(self.parameters.get("delay", ""))
+
     def fixed_delay_ms(self, target: str) -> int:
-        """Return pcmk_delay_base for the target, plus the parameter `delay`, for which the agent itself waits."""
-        return self.delay_base_ms(target) + duration_ms(self.parameters.get("delay", ""))
+        return self.delay_base_ms(target) + self.agent_delay_ms
 
     def longest_delay_ms(self, target: str) -> int:
         return self._delay_max_ms or self.delay_base_ms(target)

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from ha.stonith.model.configuration import Configuration
 from ha.stonith.model.device import FENCE_WATCHDOG, AgentCapabilities, Device, split_outlets
 from ha.stonith.model.execution import FenceMetadata
+from ha.stonith.model.fence_race import Delays, delays_for
 from ha.stonith.model.sbd import uses_sbd
 from ha.stonith.model.sbd_coverage import SbdCoverage
 from ha.stonith.model.shared_outlets import SharedOutlet, shared_outlets

@@ -31,7 +31,7 @@ IN_THE_LAB = {"device: /dev/disk/by-id/DISK": "device: /lab/files.img, options: 
 """The hosts share a file in place of a disk."""
 FENCING = """fencing:
   devices:
-    fence-n1: {agent: fence_lab, params: {pcmk_host_list: n1, pcmk_delay_base: 2s}}
+    fence-n1: {agent: fence_lab, params: {pcmk_host_list: n1}}
     fence-n2: {agent: fence_lab, params: {pcmk_host_list: n2}}
 """
 

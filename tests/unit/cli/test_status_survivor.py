@@ -126,11 +126,11 @@ def advice(*, took_ms=9_000, deadtime_ms=10_000, device="switch", state="success
 
 def test_a_slow_device_needs_a_fixed_delay():
     [found] = advice()
-    assert "switch has needed 9.0 s" in found.what and "waits only 8 s" in found.what
+    assert "switch has needed 9.0 s" in found.what and "waits only 10 s" in found.what
     assert found.remedy.endswith("ha resource set switch pcmk_delay_base=n1:18s")
     assert advice(pcmk_delay_max="15s")[0].remedy.endswith("=n1:18s --unset pcmk_delay_max")
     assert advice(pcmk_delay_base="5s")[0].remedy.endswith("=n1:23s")
-    assert advice(took_ms=3_000, deadtime_ms=1_000)
+    assert advice(pcmk_delay_base="n2:2s")[0].remedy.endswith("=n2:20s")
     assert advice(options={"priority-fencing-delay": "30s"})
 
 

@@ -55,7 +55,7 @@ def test_the_fencing_of_a_peer_with_a_higher_priority_is_delayed():
     options, web = {**FENCING, "priority-fencing-delay": "10s"}, primitive("web", meta={"priority": "5"})
     dc = LoneDc(nodes=TWO, options=options, resources=web, history=[{"n2": {"web": operation("web", "start", "n2")}}])
     dc.enter("n1")
-    assert [each.delay_ms for each in dc.take(FenceNode)] == [10_000]
+    assert [(each.race.priority, each.race.priority_delay_ms) for each in dc.take(FenceNode)] == [("lower", 10_000)]
 
 
 # Fencing in a transition ---------------------------------------------------------------------------------------------

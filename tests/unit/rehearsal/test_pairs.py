@@ -61,11 +61,12 @@ def test_without_fencing_the_resources_of_the_peer_wait_for_an_operator(pair):
     assert not any("takeover-grace" in note or "freeze" in note for note in case.notes)
 
 
-@pytest.mark.parametrize(("delay", "race_ms"), [({}, 8_000), ({"pcmk_delay_base": "n2:3s"}, 0)])
-def test_the_race_delay_is_short_and_yields_to_a_fixed_one(pair, delay, race_ms):
+@pytest.mark.parametrize(("delay", "waits_ms"), [({}, (10_000, 10_000)), ({"pcmk_delay_base": "n2:3s"}, (7_000, 0))])
+def test_the_race_delay_makes_up_for_a_short_fixed_one(pair, delay, waits_ms):
     source = pair({"fencing": {"devices": {"power": power("n1 n2", **delay)}}}, timing=Timing(deadtime_ms=15_000))
-    assert lose(source, "n1")[1].recovery.fencing_ms == race_ms + 60_000
-    assert survivals(source, NOW_S) == [Survival("n1", "n2", True, race_ms), Survival("n2", "n1", True, race_ms)]
+    of_n1, of_n2 = waits_ms
+    assert lose(source, "n1")[1].recovery.fencing_ms == of_n2 + 60_000
+    assert survivals(source, NOW_S) == [Survival("n1", "n2", True, of_n1), Survival("n2", "n1", True, of_n2)]
 
 
 def test_a_tie_breaker_leaves_no_survivor(pair):

@@ -23,6 +23,7 @@ from ha.stonith.msg import (
     ForgetFenceHistory,
     GetFenceHistory,
     ListDevices,
+    Race,
     RunDevice,
 )
 from tests.unit.stonith.world import FAILS, HANGS, OK, POWER, Behaviour, World, primitive
@@ -426,10 +427,12 @@ def test_the_delay_of_a_request_is_applied() -> None:
     assert world.nodes["n1"].fenced()[0].ok
 
 
-@pytest.mark.parametrize(("configured", "delay_ms"), [("n1:5s", 0), ("n1:5s;n2:5s", 7_000), ("", 2_000)])
+@pytest.mark.parametrize(
+    ("configured", "delay_ms"), [("n1:5s", 0), ("n2:2s", 10_000), ("n1:5s;n2:5s", 15_000), ("", 10_000)]
+)
 def test_device_delays_decide_who_wins_a_fence_race(configured: str, delay_ms: int) -> None:
     world = World(primitive("power", pcmk_host_list="n1 n2", pcmk_delay_base=configured))
-    world.nodes["n1"].fences("n2", race_delay_ms=2_000)
+    world.nodes["n1"].fences("n2", race=Race(role="follower", lead_ms=10_000))
     world.advance(20_000)
     assert world.calls[-1].begin_ms - 1_000 == delay_ms
 

@@ -10,21 +10,24 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Mapping
 
+from lxml import etree
 from msgspec import Struct
 from msgspec.structs import replace
 
 from ha.ccm.msg import View
 from ha.cib.language.node_names import node_key
+from ha.cib.language.values import compare_versions
 from ha.crm.core.dc.safety_rules import assert_may_fence_peer
 from ha.crm.core.dc.shared_parts import SharedParts
 from ha.crm.core.member.confirmations import Confirmations, FencingOutcome
 from ha.crm.core.member.local_state import LocalState
 from ha.crm.core.member.losses import Losses
+from ha.crm.model.fitness import is_unfit, services_to_take_over
 from ha.crm.model.priorities import weight_of
 from ha.crm.model.remote_nodes import runs_without_failure
-from ha.crm.model.two_nodes import fences_for_quorum, peer_delays_ms
+from ha.crm.model.two_nodes import TAKES_TURNS_SINCE, fences_for_quorum, race_of
 from ha.lib.log_events import FencingFailed
-from ha.stonith.msg import FenceAction, Fenced, FenceNode, RemoteTarget
+from ha.stonith.msg import FenceAction, Fenced, FenceNode, Race, RemoteTarget
 from ha.te.msg import RequestAction
 
 RETRY_MS = 1_000
@@ -56,6 +59,7 @@ class Fencing:
     def __init__(self, local: LocalState, shared: SharedParts, losses: Losses, confirmations: Confirmations) -> None:
         self._context, self._membership, self._configuration = local.context, local.membership, local.configuration
         self._timeline, self._cold_start = local.timeline, local.cold_start
+        self._feature_sets = local.feature_sets
         self._status, self._fail_counts, self._triggers = shared.status, shared.fail_counts, shared.triggers
         self._cib, self._transition = shared.cib, shared.transition
         self._losses, self._confirmations = losses, confirmations
@@ -68,8 +72,8 @@ class Fencing:
         self._causes: Mapping[str, str] = {}
         self.peer_failure = ""
         """Why the last attempt to fence the peer has failed, or why none is made. "" during the first attempt."""
-        self._has_led_peer = False
-        """The peer had joined this DC when it was lost, so it has the race delay."""
+        self._is_unfit = False
+        """This node could not take over from its lost peer, by the CIB that it has loaded since the loss."""
 
     @property
     def is_fencing_peer(self) -> bool:
@@ -106,7 +110,7 @@ class Fencing:
 
     def _request(
         self, target: str, kind: FenceAction, timeout_ms: int, action: RequestAction | None, cause: str,
-        delay_ms: int = 0, race_delay_ms: int = 0, *, wins_race: bool = False,
+        delay_ms: int = 0, race: Race | None = None,
     ) -> None:  # fmt: skip
         """Send a request to stonithd. If an equal one is pending, its result answers this one too."""
         if kind == "reboot" and self._may_be_own_cluster(target):
@@ -118,7 +122,7 @@ class Fencing:
                 return
         message = FenceNode(
             request_id=self._context.new_request_id(), target=target, action=kind,
-            timeout_ms=timeout_ms, delay_ms=delay_ms, race_delay_ms=race_delay_ms, wins_race=wins_race,
+            timeout_ms=timeout_ms, delay_ms=delay_ms, race=race,
             view=self._membership.view_id, cause=cause, remote=self._remote_target(target),
             cib_version=self._cib.configuration_version if kind == "on" else None,
         )  # fmt: skip
@@ -216,8 +220,17 @@ class Fencing:
                 self._fail_counts.set_attribute(result.target, attribute, action.meta[name])
 
     def on_members_lost(self, *, had_joined: bool) -> None:
-        """Note whether all members had joined this DC. Two nodes that have only just met may both have been a DC."""
-        self._has_led_peer = had_joined
+        if had_joined and self._membership.required_view().lost:
+            self._membership.race_role = "dc"
+
+    def on_cib_loaded(self, cib: etree._Element) -> None:
+        """Find out whether this node should let a lost peer win the fence race. The status must be loaded."""
+        node, records = self._context.node, self._status.copy.nodes
+        peer = next(filter(self._must_fence_for_quorum, self._losses.by_node), "")
+        if peer:
+            is_known = node in records and peer in records
+            services = services_to_take_over(records[node], records[peer]) if is_known else set()
+            self._is_unfit = is_unfit(cib, self._configuration.current, node, services, self._context.unix_s())
 
     def on_new_view(self, view: View, restarted: set[str]) -> None:
         """Stop waiting for the fencing of nodes that are back, because a fence agent may hang for minutes."""
@@ -255,10 +268,14 @@ class Fencing:
         assert_may_fence_peer(node, self._membership, configuration, self._context.settings)
         kind = configuration.options.fencing_action
         cause = "the peer of a two-node cluster is lost"
-        was_dc, timeout_ms = self._membership.was_dc_before, configuration.fencing_timeout_ms
-        wins_race = was_dc and self._has_led_peer and self._delays_ms(node, was_dc=False)[1] > 0
-        delays_ms = self._delays_ms(node, was_dc=was_dc)
-        self._request(node, kind, timeout_ms, None, cause, *delays_ms, wins_race=wins_race)
+        race, timeout_ms = self._race_with(node), configuration.fencing_timeout_ms
+        # There is no race with a peer that its device has reported as off, or that the arbiter has not chosen.
+        if self._losses.by_node[node].early_ms > 0 or self._membership.is_chosen_by_arbiter:
+            self._request(
+                node, kind, timeout_ms, None, cause, race.priority_delay_ms if race.priority == "lower" else 0
+            )
+        else:
+            self._request(node, kind, timeout_ms, None, cause, race=race)
 
     def _must_fence_for_quorum(self, node: str) -> bool:
         """Return True if `node` is the lost peer of a two-node cluster, and its fencing has not been requested yet.
@@ -279,17 +296,18 @@ class Fencing:
             and not (is_requested or node in self._confirmations.fenced)
         )
 
-    def _delays_ms(self, peer: str, *, was_dc: bool) -> tuple[int, int]:
-        """Return the priority delay and the race delay."""
-        configuration, nodes = self._configuration.current, self._status.copy.nodes
+    def _race_with(self, peer: str) -> Race:
+        node, configuration, records = self._context.node, self._configuration.current, self._status.copy.nodes
         own_weight, peer_weight = (
-            weight_of(nodes[each].resources, configuration.priorities) if each in nodes else 0
-            for each in (self._context.node, peer)
+            weight_of(records[each].resources, configuration.priorities) if each in records else 0
+            for each in (node, peer)
         )
-        deadtime_ms = self._context.settings.deadtime_ms
-        is_peer_off = self._losses.by_node[peer].early_ms > 0
-        return peer_delays_ms(
-            configuration, own_weight, peer_weight, deadtime_ms, was_dc=was_dc, is_peer_off=is_peer_off
+        role, deadtime_ms = self._membership.race_role, self._context.settings.deadtime_ms
+        return replace(
+            race_of(configuration, role, own_weight, peer_weight, deadtime_ms),
+            has_first_name=node < peer,
+            is_unfit=self._is_unfit,
+            is_peer_older=compare_versions(self._feature_sets.of(peer), TAKES_TURNS_SINCE) < 0,
         )
 
     def on_timer(self, timer: str, *, is_cib_loaded: bool) -> None:

@@ -8,6 +8,7 @@ import msgspec
 from ha.crm.core.member.cold_start import ColdStart
 from ha.crm.core.member.configuration import KnownConfiguration
 from ha.crm.core.member.context import Context
+from ha.crm.core.member.feature_sets import FeatureSets
 from ha.crm.core.member.membership import Membership
 from ha.crm.core.member.role import Role
 from ha.crm.core.member.timeline import Timeline
@@ -22,6 +23,7 @@ class LocalState(msgspec.Struct, frozen=True, kw_only=True):
     context: Context
     membership: Membership
     role: Role
+    feature_sets: FeatureSets
     configuration: KnownConfiguration
     cold_start: ColdStart
     timeline: Timeline

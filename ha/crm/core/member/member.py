@@ -67,9 +67,10 @@ class Member:
         self.confirmations = Confirmations(context, membership)
         self.cold_start = ColdStart(context, membership, self.losses)
         self.configuration = KnownConfiguration()
+        self._feature_sets = feature_sets = FeatureSets(context)
         self.local = LocalState(
             context=context, membership=membership, role=role, configuration=self.configuration,
-            cold_start=self.cold_start, timeline=self.timeline,
+            cold_start=self.cold_start, timeline=self.timeline, feature_sets=feature_sets,
         )  # fmt: skip
 
         self.engines = Engines(context, role)
@@ -93,7 +94,6 @@ class Member:
         self.node_reports = NodeReports(context, membership, self.executor)
         self.check_trials = CheckTrials(context, self.router)
         self.node_list = NodeListChanges(context, self.router)
-        self._feature_sets = feature_sets = FeatureSets(context)
         ranking = Ranking(context.node, membership, feature_sets, self.shutdown)
         voter = Voter(self.local, self.reports, self.shutdown, self.alerts, feature_sets, self.start_state)
         self.election = Election(self.local, self.fsm, feature_sets, ranking, voter, on_role_change)

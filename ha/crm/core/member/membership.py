@@ -11,6 +11,7 @@ from ha.crm.core.member.view_proofs import ViewProofs
 from ha.crm.model.two_nodes import is_pair
 from ha.heartbeat.msg import GetNodes
 from ha.lib.machine import Instant, Message
+from ha.stonith.msg import RaceRole
 
 ABSENT_MS = 2_000
 """An election does not wait for a crmd that has been down for this long. rmd replaces a frozen one within 1 s."""
@@ -25,8 +26,10 @@ class Membership:
         self._context, self._proofs = context, proofs
         self.view: View | None = None
         self.view_arrived_at: Instant = 0
-        self.was_dc_before = False
-        """This node was the DC when the current view arrived."""
+        self.last_dc = ""
+        """The winner of the last election that this crmd knows of, in any view."""
+        self.race_role: RaceRole = "unsettled"
+        """This node's part in the view from which it last lost a member."""
         self.has_lost_quorum_by_failure = False
         """The view has no quorum, and the change that ended it was not a clean shutdown of other nodes."""
         self.chosen_in: ViewId | None = None
@@ -150,12 +153,17 @@ class Membership:
         if view.quorate or (self.view is not None and self.view.quorate):
             self.has_lost_quorum_by_failure = is_failure and not view.quorate
 
-    def on_new_view(self, view: View, *, was_dc: bool) -> set[str]:
-        """Enter a view. Return the members that were in the previous view with the same incarnation."""
+    def on_new_view(self, view: View, *, voters: Collection[str] | None) -> set[str]:
+        """Enter a view. Return the members that were in the previous view with the same incarnation.
+
+        `voters` are the nodes that had accepted this one as their DC, or None if it was not the DC.
+        """
         assert self.view is None or view.id > self.view.id, "ccm went back to an older view"
         before = self.view.members if self.view is not None else ()
         self._note_quorum(view, is_failure=any(node not in view.left for node in view.lost))
-        self.view, self.view_arrived_at, self.was_dc_before = view, self._context.now, was_dc
+        if lost := [node for node in self.members if node in view.lost]:
+            self.race_role = self._role_towards(lost[0], voters)
+        self.view, self.view_arrived_at = view, self._context.now
         stayed = {member.node for member in view.members if member in before}
         for node in view.names():
             if node not in stayed:
@@ -163,6 +171,12 @@ class Membership:
             if node != self._context.node and not self._is_peer_up.get(node, False):
                 self._peer_down_since.setdefault(node, self._context.now)
         return stayed
+
+    def _role_towards(self, peer: str, voters: Collection[str] | None) -> RaceRole:
+        """Two nodes that have only just met may both be a DC. The senior one counts, because it has the CIB."""
+        if voters is None:
+            return "follower" if self.last_dc == peer else "unsettled"
+        return "dc" if peer in voters or self.members[0] == self._context.node else "unsettled"
 
     def on_eviction(self) -> None:
         self.view = None
