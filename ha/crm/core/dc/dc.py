@@ -235,7 +235,6 @@ class Dc:
         rebooted. So does a member that is in standby only by a transient attribute, which a merged CIB may lack.
         """
         self._member.timeline.on_status(self.status.copy.nodes)
-        self.fencing.on_members_lost(had_joined=all(map(self.joins.is_confirmed, view.lost)))
         self.transition.abort("a new view")
         self.dispatcher.on_new_view(stayed)
         sources = {self.status.copy.router_of(each.source) for each in self.migrations.in_flight()}
@@ -320,6 +319,7 @@ class Dc:
             self.nodes.set_member(node)
         self.commitments.review()
         self.properties.write()
+        self.fencing.on_cib_loaded(cib)
         self._review_fencing()
         self.absent_peer.on_cib_loaded()
         self.proof.on_cib_loaded()

@@ -219,10 +219,6 @@ class Fencing:
             if action is not None and name in action.meta:
                 self._fail_counts.set_attribute(result.target, attribute, action.meta[name])
 
-    def on_members_lost(self, *, had_joined: bool) -> None:
-        if had_joined and self._membership.required_view().lost:
-            self._membership.race_role = "dc"
-
     def on_cib_loaded(self, cib: etree._Element) -> None:
         """Find out whether this node should let a lost peer win the fence race. The status must be loaded."""
         node, records = self._context.node, self._status.copy.nodes
