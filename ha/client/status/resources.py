@@ -245,7 +245,9 @@ def _blocked_problem(instance: Resource) -> Problem:
         remedy = f"find out where it runs and fix the cause, then: ha resource cleanup {name}"
     else:
         was_fenced = any(name in node.stop_bans for node in spared)
-        history = "as it did before the last fencing" if was_fenced else "where it has never started"
+        history = "where it has never started, or is misconfigured"
+        if was_fenced:
+            history = "as it did before the last fencing"
         text = (
             f"{name} is blocked: its stop has failed on {nodes}, {history}. Fencing would not cure that, so no node "
             f"is fenced unless you stop the cluster on {nodes}"

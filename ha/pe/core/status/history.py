@@ -266,7 +266,7 @@ def _record_stray(resource: Resource, node: Node, on_fail: OnFail) -> None:
         _apply_on_fail(resource, node, on_fail, known_active=True)
     elif on_fail is OnFail.BLOCK:  # it could not start elsewhere, so a move would only stop it
         for other in (each for each in resource.cluster.nodes if each not in resource.active):
-            add_node_score(resource, other, MINUS_INFINITY, "stop failed")
+            add_node_score(resource, other, MINUS_INFINITY, f"it is blocked on {node.name}, where it may still run")
 
 
 def _apply_resulting_state(resource: Resource, node: Node, on_fail: OnFail) -> None:
