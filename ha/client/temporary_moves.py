@@ -18,6 +18,7 @@ from lxml import etree
 from lxml.etree import _Element as Element
 from msgspec import Struct
 
+from ha.cib.language.element import attribute_values
 from ha.cib.language.parse import parse_own
 from ha.client import changes
 from ha.client.errors import ClientError
@@ -226,7 +227,7 @@ def _locations(cib: Element) -> dict[str, Element]:
 
 
 def _attributes(constraint: Element | None) -> dict[str, str]:
-    return {} if constraint is None else dict(constraint.items())
+    return {} if constraint is None else attribute_values(constraint)
 
 
 def _stays(move: TemporaryMove) -> str:

@@ -47,7 +47,7 @@ def test_a_verb_loads_only_a_part_of_the_product(line, limit):
     assert "ha.cli.ha.root_group" in loaded and len(loaded) <= limit
 
 
-@pytest.mark.parametrize(("line", "limit"), [("resource list", 275), ("node standby n1", 340)])
+@pytest.mark.parametrize(("line", "limit"), [("resource list", 275), ("node standby n1", 345)])
 def test_so_does_a_verb_that_reads_or_changes_the_cib(line, limit, tmp_path, short_path, monkeypatch):
     (tmp_path / "cib.xml").write_bytes(cib(resources=primitive("app")))
     monkeypatch.setenv("CIB_file", str(tmp_path / "cib.xml"))

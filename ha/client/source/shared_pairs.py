@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from lxml import etree
 
-from ha.cib.language.element import Element, children
+from ha.cib.language.element import Element, attribute_values, children
 from ha.cib.language.ids import derive_id
 from ha.cib.language.parse import parse_own
 from ha.cib.language.references import References
@@ -84,7 +84,7 @@ def _equivalent_set(place: Element, block: Element, taken: set[str]) -> Element:
         own.set("score", score)
     for child in block.iterchildren("rule", "nvpair"):
         is_reference = child.get("id-ref") is not None
-        etree.SubElement(own, child.tag, dict(child.items()) if is_reference else {"id-ref": str(child.get("id"))})
+        etree.SubElement(own, child.tag, attribute_values(child) if is_reference else {"id-ref": str(child.get("id"))})
     return own
 
 
