@@ -31,7 +31,6 @@ from ha.pe.io.collector import paused_collector
 from ha.pe.model.document import CibError
 from ha.pe.view import view_of
 from ha.root import Root
-from ha.stonith.model.configuration import ConfigurationError
 
 if TYPE_CHECKING:
     from ha.client.forecast.record import FailingStart
@@ -63,7 +62,7 @@ def assess(
 
                 wanted = view_of(etree.tostring(after), now_s)
                 parts.append(_of_trial(validate_new(root, plan, wanted, added, will_write=will_write)))
-    except (ClientError, CibError, ConfigurationError) as error:
+    except (ClientError, CibError) as error:
         parts.append(Assessment(warnings=(f"could not find out whether this causes an outage: {error}",)))
     return Assessment(
         tuple(each for part in parts for each in part.harms),
@@ -89,7 +88,7 @@ def _play(
         or screening.may_leave_down(plan)
         or any((each.resource, each.node) in starts for each in failing)
     )
-    risks_fencing = bool(absent) or screening.changes_fencing(before, after, now_s)
+    risks_fencing = bool(absent) or screening.changes_fencing(before, after)
     if not (risks_services or risks_fencing):
         return Assessment(warnings=tuple(gaps))
     from ha.client.outages.playing import Stage  # most changes do not get here

@@ -28,7 +28,7 @@ DRILL_TIMEOUT_S = 60
 
 
 class Stage:
-    """The running cluster before and after one change. The methods raise ClientError, CibError or ConfigurationError.
+    """The running cluster before and after one change. The methods raise ClientError or CibError.
 
     `absent` names the members that will have stopped.
     """

@@ -1,16 +1,19 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Tells cheaply which changes cannot do harm. A wrong suspicion only costs time, because `playing` decides. No I/O."""
+"""Tells cheaply which changes cannot do harm. A wrong suspicion only costs time, because `playing` decides."""
 
 from __future__ import annotations
 
-from lxml import etree
+from typing import TYPE_CHECKING
+
 from lxml.etree import _Element as Element
 from msgspec.structs import replace
 
 from ha.cib.language.parse import parse_own
 from ha.client.plan.model import Plan, configured_name
 from ha.client.plan.planning import configuration_digest, status_digest
-from ha.stonith.model.configuration import Configuration, parse_configuration
+
+if TYPE_CHECKING:
+    from ha.stonith.model.configuration import Configuration
 
 _PRIMITIVES = "configuration/resources//primitive"
 
@@ -61,14 +64,16 @@ def _definition(primitive: Element) -> tuple[object, ...]:
     return (*map(primitive.get, ("class", "provider", "type", "template")), values)
 
 
-def changes_fencing(before: Element, after: Element, now_s: int) -> bool:
-    """Return True if stonithd would read the two CIBs differently. Raises ConfigurationError."""
-    old = _as_stonithd_reads(before, now_s)
-    return old.options.enabled and old != _as_stonithd_reads(after, now_s)
+def changes_fencing(before: Element, after: Element) -> bool:
+    """Return True if stonithd would read the two CIBs differently. Raises ClientError."""
+    old = _as_stonithd_reads(before)
+    return old.options.enabled and old != _as_stonithd_reads(after)
 
 
-def _as_stonithd_reads(cib: Element, now_s: int) -> Configuration:
-    found = parse_configuration(b"".join(map(etree.tostring, cib.iterchildren("configuration"))), now_s)
+def _as_stonithd_reads(cib: Element) -> Configuration:
+    from ha.client.fence_state.reported import fencing_of  # a change of a CIB file does not get here
+
+    found = fencing_of(cib)
     has_rules = any(device.sets_with_rules for device in found.devices.values())
     reads_attributes = has_rules or any(level.attribute for level in found.levels)
     return found if reads_attributes else replace(found, node_attributes={})
