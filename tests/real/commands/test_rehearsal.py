@@ -66,7 +66,7 @@ def test_the_dc_stores_a_forecast_that_fits_on_every_node(playground, monkeypatc
 def test_the_prediction_for_a_lost_node_is_correct(playground, seed):
     c, file = playground, playground.folder / "cluster.yaml"
     file.write_text(json.dumps(random_form(seed, c.layout.nodes)))
-    applied = c.run("n1", "ha", "apply", "--yes", "--no-wait", str(file), check=False)
+    applied = c.run("n1", "ha", "apply", "--yes", "--force", "--no-wait", str(file), check=False)
     assert applied.returncode == 0, applied.stderr
     c.settle()
     source = read_source(c.layout.root("n1"), None)
