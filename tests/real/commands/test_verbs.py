@@ -50,7 +50,7 @@ def test_repeated_fencing_failures_end_the_wait_and_report_the_cause(cluster):
     assert "success" in ha(cluster, "fencing history n3")
     ha(cluster, "cluster start --all")
 
-    ha(cluster, "resource set power-switch pcmk_host_list=n1")
+    ha(cluster, "resource set power-switch pcmk_host_list=n1 --force")
     ha(cluster, "fencing level n3 --delete")
     cluster.order("off n2")
     ha(cluster, "resource create web Dummy --no-wait")
