@@ -132,6 +132,6 @@ PLANTS = (
     Plant("a takeover after a failed fencing", CredulousStonith, PROOF, likely=18_000_017),
     Plant("a last runner that starts alone", ConfidentLastRunner, PROOF, likely=18_000_040),
     Plant("a last runner that trusts its arbiter", TrustedArbiter, "single DC", likely=19_000_000),
-    Plant("a race delay of 10 s", PatientStonith, RACE, likely=18_000_012),
+    Plant("a race delay of 100 s", PatientStonith, RACE, likely=18_000_012),
     Plant("a change acknowledged before the fencing", HastyCib, "durable configuration", likely=18_000_017),
 )

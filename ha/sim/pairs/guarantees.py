@@ -168,7 +168,7 @@ class Survivor(Watcher):
             return
         now_us, pair, name = self._world.agenda.now_us, self._pair, self.node.name
         alone_ms, calm_ms = (now_us - self._alone_us) // MS, (now_us - max(self._alone_us, self._disturbed_us)) // MS
-        wait_ms = pair.longest_wait_ms(self._peer)
+        wait_ms = pair.longest_wait_ms(self._peer, after_restart=self._is_delayed)
         must_fence = pair.device and self.does_switch_answer and not (pair.has_tie_breaker or self._is_delayed)
         if must_fence and alone_ms > wait_ms + REQUEST_MS and self._world.switch.requests[self._peer] == self._requests:
             raise Violation(RACE, f"{name} has been alone for {alone_ms} ms, and has not begun to fence {self._peer}")

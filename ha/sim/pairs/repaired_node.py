@@ -89,7 +89,7 @@ class RepairedNode:
                 self._cluster.kill(self._last, chance.choice(workers))
             elif workers:
                 worker_faults.reload(self._cluster, node)
-        fencing_ms = self._pair.longest_wait_ms(self._peer) + 2 * self._plan.watchdog_ms
+        fencing_ms = self._pair.longest_wait_ms(self._peer, after_restart=True) + 2 * self._plan.watchdog_ms
         world.run_for(fencing_ms + world.nodes[self._peer].boot_us // 1_000 + self._plan.initdead_ms + STEP_MS)
 
     def _add_again(self) -> None:

@@ -76,15 +76,15 @@ class Pair(Struct, frozen=True):
         """Return True if this node must stop its resources when it stays without quorum."""
         return not self.keeps_resources(node) and self.policy not in ("freeze", "ignore")
 
-    def longest_wait_ms(self, target: str) -> int:
+    def longest_wait_ms(self, target: str, *, after_restart: bool = False) -> int:
         """Return how long the other node may wait before it calls the first fence agent.
 
-        That is the last of five turns, which a node takes after a restart of its crmd.
+        That is the third turn of the fence race, or the fifth after a restart of its crmd.
         """
         delay_ms = self.delay_s * 1_000 if self.delay else 0
         if self.delay == "for n1":
             return max(delay_ms, LEAD_MS) + (0 if target == "n1" else LEAD_MS)
-        return delay_ms + 4 * LEAD_MS
+        return delay_ms + (4 if after_restart else 2) * LEAD_MS
 
     @property
     def lines(self) -> tuple[str, ...]:

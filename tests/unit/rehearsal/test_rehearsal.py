@@ -243,7 +243,7 @@ def test_recovery_is_blocked_while_the_node_may_run_resources(play, given, text)
 @pytest.mark.parametrize(
     ("given", "fencing_ms"),
     [
-        ({"nodes": NODES[:2]}, 62_000),
+        ({"nodes": NODES[:2]}, 70_000),
         ({"fencing": {"devices": {"power": {**power(), "meta": {"provides": "unfencing"}}}}}, 60_000),
         ({"fencing": {"devices": {"power": power(pcmk_delay_max="5s", pcmk_reboot_timeout="10s")}}}, 15_000),
         ({"fencing": {}, "options": {"stonith-watchdog-timeout": "30s"}}, 30_000),
