@@ -69,6 +69,7 @@ class MariaDB:
 @dataclass(frozen=True)
 class Redis:
     address: str
+    password: str
     errors = (OSError,)
 
     def write(self, number: int) -> None:
@@ -82,12 +83,12 @@ class Redis:
         self._ask(f"BLPOP nothing {SLOW_S}", connected)
 
     def _ask(self, command: str, connected: threading.Event | None = None) -> list[str]:
-        """Return the lines of the answer, without that to the closing QUIT."""
+        """Return the lines of the answer, without those to the login and to the closing QUIT."""
         with socket.create_connection((self.address, REDIS_PORT), REDIS_TIMEOUT_S) as connection:
             if connected:
                 connected.set()
-            connection.sendall(f"{command}\r\nQUIT\r\n".encode())
-            return connection.makefile().read().splitlines()[:-1]
+            connection.sendall(f"AUTH {self.password}\r\n{command}\r\nQUIT\r\n".encode())
+            return connection.makefile().read().splitlines()[1:-1]
 
 
 @dataclass(frozen=True)

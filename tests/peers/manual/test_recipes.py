@@ -66,6 +66,7 @@ def test_redis_keeps_a_key_through_a_switchover() -> None:
     with with_servers("redis-server") as (cluster, reader):
         reader.follow(section("redis.md", "Prepare the servers"))
         assert holders(cluster, "192.0.2.102") == ["n2"]
+        assert "NOAUTH" in cluster["n1"].run("redis-cli -h 192.0.2.102 GET greeting", check=False).stdout
 
 
 def test_the_web_and_file_servers_move_and_stay() -> None:

@@ -168,6 +168,8 @@ class Redis(Server):
     configuration = "redis"
     programs = ("redis-server", "redis-cli")
     process = "redis-server"
+    password = "PASSWORD"
+    client = f"REDISCLI_AUTH={password} redis-cli -s /run/redis/redis.sock"
     address = "10.77.0.102"
     waits_for_copies = False
 
@@ -175,16 +177,14 @@ class Redis(Server):
         host.write("/etc/redis/redis.conf", shown("redis.conf", "redis.md"))
 
     def service(self) -> Service:
-        return client_protocols.Redis(self.address)
+        return client_protocols.Redis(self.address, self.password)
 
     def takes_writes(self, host: Any) -> bool:
-        told = host.run("redis-cli -s /run/redis/redis.sock ROLE", check=False)
+        told = host.run(f"{self.client} ROLE", check=False)
         return bool(told.stdout.startswith("master"))
 
     def numbers(self, host: Any) -> set[int]:
-        return set(
-            map(int, host.run("redis-cli -s /run/redis/redis.sock SMEMBERS numbers", check=False).stdout.split())
-        )
+        return set(map(int, host.run(f"{self.client} SMEMBERS numbers", check=False).stdout.split()))
 
 
 class PostgreSQL(Server):
