@@ -23,6 +23,7 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.fence_state.prediction import Fencer
 from ha.client.fencing import requests as fencing
+from ha.client.outages.assessing import assess
 from ha.client.proposals import Proposal, Result, commit, read_cluster
 from ha.client.source import cluster_layer
 from ha.client.source.arbiter import device_obstacle
@@ -77,10 +78,10 @@ class LiveCluster:
         return [f"{name} cannot be fenced: {why}" for name, why in found if why]
 
     def absence_obstacles(self, node: str) -> list[str]:
-        """Return a sentence for each reason why a service would stay down without this node."""
-        found = [text for absence in self._of_roll.rehearse([node]).values() for text in absence.obstacles]
-        resets = self._of_roll.resets_by_stop(node)
-        return [*found, resets.warning] if resets.others else found
+        """Return a sentence for each harm that the node's absence would do, or for what keeps it from leaving."""
+        if harms := assess(self._root, absent=[node]).harms:
+            return [str(each) for each in harms]
+        return [text for absence in self._of_roll.rehearse([node]).values() for text in absence.obstacles]
 
     def stop_warnings(self, node: str) -> list[str]:
         """Return a warning if the stop of this node gets it or another node reset."""
