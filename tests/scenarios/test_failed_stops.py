@@ -91,8 +91,11 @@ def test_a_last_try_that_succeeds_is_not_moved_back():
 
 
 @pytest.mark.heavy
-def test_with_on_fail_fence_the_last_try_gets_the_node_fenced_once_more():
-    site = after_failed_move(2, "n2", f"{TARGET} op stop interval=0 on-fail=fence")
+@pytest.mark.parametrize(
+    "line", [f"{TARGET} op stop interval=0 on-fail=fence", "rsc_ticket needs main: web"], ids=["on-fail", "ticket"]
+)
+def test_the_last_try_gets_the_node_fenced_once_more_if_others_rely_on_that(line):
+    site = after_failed_move(2, "n2", line)
     site.apply("location barred target -inf: n1")
     site.settle()
     assert (site.fencings, site.blocks(), site.places().get("target")) == (2, [], None)

@@ -22,7 +22,7 @@ _FINAL = "!final"
 class StopBan(NamedTuple):
     failed_stop: str
     is_final: bool = False
-    """The last try has got the node fenced too, which only on-fail=fence allows. No further try follows."""
+    """The last try has got the node fenced too, because of on-fail=fence or a ticket. No further try follows."""
 
 
 def read_stop_bans(text: str | None) -> dict[str, StopBan]:

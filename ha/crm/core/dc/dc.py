@@ -281,6 +281,7 @@ class Dc:
             self.follower.load_configuration(configuration)
             self.alerts.load(configuration)
             self.wanted_links.load(root)
+            self.failed_stops.on_configuration(configuration)
             self.new_remote_nodes.on_configuration(configuration)
             self.restarts.on_configuration(configuration)
             self.restarts.keep_only(self._member.configuration.current.has)

@@ -10,6 +10,8 @@ Rule. A failed stop gets its node fenced, and leaves a stop ban there until a cl
 * the node has a stop ban for the resource already; or
 * the resource has never started with its parameters, and its stop has failed before on any node (`first_starts`).
 
+In a cluster with tickets, the ban alone spares no node that has started the resource: another site relies on its end.
+
 The history entry of such a stop gets the attribute SPARES_NODE, which the scheduler honours unless the stop has an
 on-fail. The DC decides as it records the results, so of several stops that fail at once, only one is the first. The
 record is on disk before the scheduler runs, and so outlasts the fencing of the DC itself.
@@ -17,7 +19,9 @@ record is on disk before the scheduler runs, and so outlasts the fencing of the 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
+
+from lxml import etree
 
 from ha.cib.language.history import FIRST_STARTS, NOT_CONFIGURED, SPARES_NODE, spares_node
 from ha.cib.language.stop_bans import StopBan, read_stop_bans, with_stop_bans
@@ -25,7 +29,7 @@ from ha.crm.core.dc.first_starts import FirstStarts
 from ha.crm.core.dc.status_writer import StatusWriter
 from ha.crm.core.member.configuration import KnownConfiguration
 from ha.crm.model.first_starts import identity_of, primitive_id
-from ha.crm.model.history import is_failure, last_operation
+from ha.crm.model.history import is_failure, is_held, last_operation
 from ha.lrm.msg import OperationResult
 
 
@@ -33,6 +37,10 @@ class FailedStops:
     def __init__(self, configuration: KnownConfiguration, status: StatusWriter) -> None:
         self._configuration, self._status = configuration, status
         self._first_starts = FirstStarts(configuration, status)
+        self._has_tickets = False
+
+    def on_configuration(self, configuration: etree._Element) -> None:
+        self._has_tickets = configuration.find("constraints/rsc_ticket") is not None
 
     def on_result(self, node: str, result: OperationResult, entries: Iterable[dict[str, str]]) -> None:
         """Judge a result before it is recorded, and add SPARES_NODE to its new history `entries` if the rule says so.
@@ -43,9 +51,10 @@ class FailedStops:
             self._first_starts.on_result(node, result)
             return
         recorded = self._record_on(node)
+        is_awaited = self._has_tickets and is_held(self._history(node, result))
         is_spared = (
             self._follows_misconfiguration(node, result)
-            or self._has_earlier_ban(node, result)
+            or (self._has_earlier_ban(node, result) and not is_awaited)
             or self._first_starts.record_failed_stop(node, result)
         )
         for entry in entries if is_spared else ():
@@ -67,9 +76,12 @@ class FailedStops:
 
     def _follows_misconfiguration(self, node: str, result: OperationResult) -> bool:
         """Return True if the last operation is a probe that returned "not configured", or a stop that was spared."""
-        record = self._status.copy.find(node, result.resource.id)
-        last = last_operation(record.operations.values()) if record is not None else {}
+        last = last_operation(self._history(node, result))
         return (last.get("operation"), last.get("rc-code")) == ("monitor", str(NOT_CONFIGURED)) or spares_node(last)
+
+    def _history(self, node: str, result: OperationResult) -> Iterable[Mapping[str, str]]:
+        record = self._status.copy.find(node, result.resource.id)
+        return record.operations.values() if record is not None else ()
 
     def _has_earlier_ban(self, node: str, result: OperationResult) -> bool:
         ban = self._bans_on(node).get(primitive_id(result))
