@@ -149,7 +149,7 @@ class Round:
         return f"eth1 of {machine} is away for {seconds} s"
 
     def mistype_value(self) -> str:
-        self._spawn(self._machine(), "ha resource set address nic=eht1")
+        self._spawn(self._machine(), "ha resource set address nic=eht1 --force")
         self.mistakes.callback(self._correct, "crm_resource --resource address --delete-parameter nic")
         self.may_move_share = True
         return "the address gets a mistyped interface"
