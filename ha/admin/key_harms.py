@@ -33,7 +33,7 @@ def assess_removal(root: Root, number: int) -> Assessment:
 
     def harm(names: tuple[str, ...]) -> Harm:
         text = f"key {number} still signs on {listed(names)}, so a healthy node would be fenced"
-        return Harm("node-fenced", names, text, "first run `ha keys use` with the new key on every node")
+        return Harm("node-fenced", names, text, "first run `ha keys use NUMBER` with the new key on every node")
 
     return _assess(root, lambda peer: peer.signing_key == number, harm)
 
