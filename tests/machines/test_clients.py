@@ -217,7 +217,6 @@ def test_on_the_built_in_layer():
         with cluster.disturbing():
             cluster.run("n1", "ha commands restore && ! systemctl is-active pacemaker")
             cluster.run("n1", "ha commands switch && systemctl is-active pacemaker")
-            # Pacemaker's package does this at an upgrade or a removal.
-            cluster.run("n1", "systemctl stop pacemaker && until systemctl is-active -q pacemaker; do sleep 0.5; done")
+            cluster.run("n1", "! systemctl stop pacemaker && ! pcs cluster stop --force")
         assert cluster.run("n1", "rmd --status") == node_pid and cluster.hosts_of("corosync") == []
         stop(cluster, "ha cluster stop --all")

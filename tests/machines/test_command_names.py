@@ -88,8 +88,7 @@ def test_beside_pacemaker_switched_upgraded_and_removed():
         run(f"cp /usr/sbin/crm_mon.before-ha crm_mon && ./crm_mon {FOLLOW}")
         await_follower(cluster, "switched")
         node_pid = run("rmd --status")
-        # Pacemaker's package does this at an upgrade or a removal.
-        run("systemctl stop pacemaker && until systemctl is-active -q pacemaker; do sleep 0.5; done")
+        run("! systemctl stop pacemaker && systemctl is-active pacemaker")
         assert run("rmd --status") == node_pid and cluster.hosts_of("corosync") == []
         assert "page" in run("pcs resource status")
         assert "stonith-enabled" in run("pcs property config --all")
