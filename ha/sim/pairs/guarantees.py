@@ -102,6 +102,8 @@ class Survivor(Watcher):
         self._is_quorate = True
         self._disturbed_us = 0
         self._is_delayed = False
+        self._waited_ms = 0
+        """How long the node was alone without calling a fence agent."""
         self._failed: set[str] = set()
         self._released: set[str] = set()
         """The resources that need not run any more."""
@@ -170,7 +172,12 @@ class Survivor(Watcher):
         alone_ms, calm_ms = (now_us - self._alone_us) // MS, (now_us - max(self._alone_us, self._disturbed_us)) // MS
         wait_ms = pair.longest_wait_ms(self._peer, after_restart=self._is_delayed)
         must_fence = pair.device and self.does_switch_answer and not (pair.has_tie_breaker or self._is_delayed)
-        if must_fence and alone_ms > wait_ms + REQUEST_MS and self._world.switch.requests[self._peer] == self._requests:
+        has_called = self._world.switch.requests[self._peer] != self._requests
+        if not has_called:
+            self._waited_ms = alone_ms
+        elif not self._is_delayed:
+            wait_ms = min(wait_ms, self._waited_ms + REQUEST_MS)
+        if must_fence and alone_ms > wait_ms + REQUEST_MS and not has_called:
             raise Violation(RACE, f"{name} has been alone for {alone_ms} ms, and has not begun to fence {self._peer}")
         if pair.keeps_resources(name) and calm_ms > REACTION_MS:
             self._check_resources(calm_ms)

@@ -82,6 +82,8 @@ class Pair(Struct, frozen=True):
         That is the third turn of the fence race, or the fifth after a restart of its crmd.
         """
         delay_ms = self.delay_s * 1_000 if self.delay else 0
+        if self.has_tie_breaker or not self.device:
+            return delay_ms  # there is no race
         if self.delay == "for n1":
             return max(delay_ms, LEAD_MS) + (0 if target == "n1" else LEAD_MS)
         return delay_ms + (4 if after_restart else 2) * LEAD_MS
