@@ -149,9 +149,7 @@ def test_systemd_kills_a_unit_before_its_stop_times_out(node, systemd, drop_ins,
     wait_for(lambda: systemd.get("web.service", "TimeoutStopUSec") == own_limit, "the unit has its own limit again")
 
 
-@pytest.mark.parametrize(
-    "settings", ["ExecStart=/bin/true\nRemainAfterExit=yes", f"{SLEEP}\nKillMode=none"]
-)
+@pytest.mark.parametrize("settings", ["ExecStart=/bin/true\nRemainAfterExit=yes", f"{SLEEP}\nKillMode=none"])
 def test_a_stop_command_is_not_cut_short_if_only_it_ends_the_service(node, systemd, settings):
     systemd.add("web", f"{settings}\nExecStop={HANGS}")
     assert node.run("start", "web", "systemd").rc == 0
