@@ -8,7 +8,7 @@ resources:
   web:
     agent: VirtualDomain
     meta: {allow-migrate: true}
-    params: {config: /etc/libvirt/machines/web.xml, hypervisor: "qemu:///system", migration_transport: tcp}
+    params: {config: /etc/libvirt/machines/web.xml, hypervisor: "qemu:///system", migration_transport: ssh}
     operations:
       start: {timeout: 90s}
       stop: {timeout: 90s}
@@ -18,7 +18,7 @@ resources:
   mail:
     agent: VirtualDomain
     meta: {allow-migrate: true}
-    params: {config: /etc/libvirt/machines/mail.xml, hypervisor: "qemu:///system", migration_transport: tcp}
+    params: {config: /etc/libvirt/machines/mail.xml, hypervisor: "qemu:///system", migration_transport: ssh}
     operations:
       start: {timeout: 90s}
       stop: {timeout: 90s}
@@ -28,7 +28,7 @@ resources:
   files:
     agent: VirtualDomain
     meta: {allow-migrate: true}
-    params: {config: /etc/libvirt/machines/files.xml, hypervisor: "qemu:///system", migration_transport: tcp}
+    params: {config: /etc/libvirt/machines/files.xml, hypervisor: "qemu:///system", migration_transport: ssh}
     operations:
       start: {timeout: 90s}
       stop: {timeout: 90s}

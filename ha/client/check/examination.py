@@ -21,7 +21,6 @@ from ha.client.check.alerts import alert_obstacles
 from ha.client.check.dlm import dlm_findings
 from ha.client.check.environment import environment_findings
 from ha.client.check.fips_mode import fips_findings
-from ha.client.check.libvirt_guests import libvirt_guests_findings
 from ha.client.check.power_off import power_off_findings
 from ha.client.check.realtime import realtime_findings
 from ha.client.check.sbd import sbd_findings, sbd_timeout_findings
@@ -140,7 +139,6 @@ def _ordinary_findings(root: Root, catalog: Catalog) -> tuple[HaCf | None, Clust
             findings += two_nodes.race_findings(root, ha_cf, cluster)
             if chosen_file() is None:
                 findings += [*remote_nodes.connection_findings(root, cluster), *dlm_findings(root, cluster)]
-                findings += libvirt_guests_findings(root, cluster)
                 for configuration in cluster.document.root.findall("configuration"):
                     findings += alert_obstacles(root, configuration)
     except SourceError as failure:

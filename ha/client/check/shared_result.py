@@ -31,7 +31,7 @@ MAX_TEXT_CHARACTERS = 500
 """With these two limits, a record fits into an attribute."""
 
 _THREATENING_WARNINGS = (
-    "agent", "metadata", "enabled-at-boot", "pacemaker-running", "dlm", "no-realtime", "fips", "guests-stopped-early",
+    "agent", "metadata", "enabled-at-boot", "pacemaker-running", "dlm", "no-realtime", "fips",
     "host-name-swapped",
 )  # fmt: skip
 _ERRORS_IN_EVERY_STATUS = (

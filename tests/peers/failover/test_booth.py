@@ -145,7 +145,6 @@ def test_a_manual_ticket_outlasts_boothd(sites):
     a.kill_boothd_for_good()
     wait_until(b.runs_service, TIMEOUT_S, what="site B takes the other ticket")
     assert not a.runs_service() and a.lab.running("other")
-    print(a.run("cibadmin --query --xpath //tickets", check=False).stdout, now())
     assert "by-hand" not in a.run("ha status", check=False).stdout
 
 

@@ -32,7 +32,7 @@ from tests.real.support.waiting import wait_for
 
 PAGE = "virtual-machines.md"
 MACHINES = ("web", "mail", "files")
-PROGRAMS = ("libvirtd", "virsh", "qemu-system-x86_64", "as", "ld")
+PROGRAMS = ("libvirtd", "virsh", "qemu-system-x86_64", "as", "ld", "sshd", "ssh-keygen")
 IN_THE_LAB = """user = "root"
 group = "root"
 dynamic_ownership = 0
@@ -42,6 +42,8 @@ cgroup_controllers = []
 stdio_handler = "file"
 """
 """Settings for qemu.conf: the hosts have no systemd and no libvirt users."""
+SSH = "IdentityFile /lab/key\nIdentitiesOnly yes\nStrictHostKeyChecking no\nUserKnownHostsFile /dev/null\n"
+SSHD = "HostKey /lab/key\nAuthorizedKeysFile /lab/key.pub\nStrictModes no\nPasswordAuthentication no\n"
 SLOWLY = "--unsafe --bandwidth 1"
 """Slows the migration enough to inject a fault during it. libvirt does not know that the disks are shared."""
 CONSOLE = "<serial type='file'><source path='/run/{name}.console' append='on'/></serial>"
@@ -104,7 +106,10 @@ class Machines:
         self.lab = cluster.lab
         self.power = Power(self.lab)
         self._make_disks()
+        subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", self.lab.shared / "key"], check=True)
         for host in self.lab:
+            host.write("/etc/ssh/ssh_config", SSH)
+            host.write("/etc/ssh/sshd_config", SSHD)
             self._define(host)
             self.start_libvirtd(host)
             for kind, amount in (("cpu", 4), ("host_memory", 96), ("hv_memory", 96)):
@@ -125,7 +130,6 @@ class Machines:
 
     def _define(self, host: Any) -> None:
         host.run(["sh", "-c", "id libvirt-qemu || useradd --system libvirt-qemu"])
-        host.write("/etc/libvirt/libvirtd.conf", shown("libvirtd.conf", PAGE) + "listen_tls = 0\nlisten_tcp = 1\n")
         host.write("/etc/libvirt/qemu.conf", IN_THE_LAB)
         for number, name in enumerate(MACHINES):
             text = shown("machine.xml", PAGE).replace("web", name).replace("'kvm'", "'qemu'").replace(">2048<", ">32<")
@@ -135,7 +139,11 @@ class Machines:
             host.write(f"/etc/libvirt/machines/{name}.xml", text)
 
     def start_libvirtd(self, host: Any) -> None:
-        host.spawn(["libvirtd", "--listen"], log="/var/log/libvirtd.log")
+        """Start libvirtd, and the sshd through which the other hosts reach it unless that runs."""
+        if not host.processes("sshd"):
+            host.run("mkdir -p /run/sshd")
+            host.spawn(["/usr/sbin/sshd", "-D", "-e"], log="/var/log/sshd.log")
+        host.spawn(["libvirtd"], log="/var/log/libvirtd.log")
         wait_for(lambda: host.run("virsh -c qemu:///system list", check=False).returncode == 0, "libvirtd answers", 60)
 
     def say(self, *command: str) -> str:

@@ -27,7 +27,7 @@ from tests.unit.cli.test_validation import FakeAgents
 BLOCKS = all_blocks()
 COMMANDS = commands()
 SERVERS_OWN = {
-    "conninfo", "galera.cnf", "haproxy", "libvirtd.conf", "machine.xml", "my.cnf", "nginx", "redis.conf", "sql",
+    "conninfo", "galera.cnf", "haproxy", "machine.xml", "my.cnf", "nginx", "redis.conf", "sql",
     "vsftpd.conf", "drbd.conf", "exports", "nfs.conf", "systemd", "crontab", "pgbackrest.conf", "postgresql.conf",
 }  # fmt: skip
 """Used by the tests of the recipes, in tests/peers/manual, tests/machines and tests/guests."""
