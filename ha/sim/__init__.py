@@ -24,7 +24,7 @@ What drives it:
 
   cluster                an operator's actions: power off, partition, configure, wait until idle
   scenario               scripted tests with recorded traces; `configuration` reads their crm shell syntax
-  swarm, plan            random clusters under random faults, by seed
+  swarm, plan            random clusters under random faults, by seed; `seed_ranges` has the kinds of run
   faults, administrators, closed_ports, corosync_faults, disaster, targeted_faults    the swarm's fault injectors
   disk_faults, fencing_faults, path_faults, worker_faults    those for parts that fail only halfway
   partial_failures       the runs with these, which `disk_checks` and `progress` judge

@@ -1,8 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Derives from a seed which cluster and which kinds of faults the swarm runs.
-
-A new kind of run gets a new range of seeds, so that a seed that once found a bug keeps its meaning.
-"""
+"""Derives from a seed which cluster and which faults the swarm runs. See also `ha.sim.seed_ranges`."""
 
 from __future__ import annotations
 
@@ -24,6 +21,7 @@ from ha.sim import (
     targeted_faults,
     worker_faults,
 )
+from ha.sim import seed_ranges as ranges
 from ha.sim.administrators import ADMINISTRATORS, RESTARTS, WITH_FENCING, fail_during_migration
 from ha.sim.faults import (
     EVERYTHING,
@@ -61,89 +59,26 @@ ADAPTIVE_SEEDS = (1, 5)
 CHANGING_SEEDS = 6
 """Nodes are added and deleted if the seed modulo 13 is this."""
 
-DISASTER_SEEDS = 4_000_000
-"""From this seed on, half of the nodes or more are lost at once, and an operator forces the others to continue."""
-
 NEWCOMERS = 2
 """How many nodes wait to be added, in runs that change the node list."""
 
-OPERATOR_SEEDS = 1_000_000
-"""From this seed on, operators change the configuration during the faults."""
-
-RECONFIGURED_SEEDS = 2_000_000
-"""From this seed on, resources are also reconfigured."""
-
-MIGRATING_SEEDS = 3_000_000
-"""From this seed on, one resource also migrates live."""
-
-RESTART_SEEDS = 5_000_000
-"""From this seed on, runs are like the first ones, plus restarts without a reboot and repeated probes."""
-
-PROMOTING_SEEDS = 6_000_000
-"""From this seed on, there is also a promotable clone of REPLICA."""
 REPLICA = "replica"
 
-TARGETED_SEEDS = 7_000_000
-"""From this seed on, faults of any kind except a disaster are combined and targeted (`ha.sim.targeted_faults`)."""
 GENTLE_SHARE = 0.15
 
-GIVING_UP_SEEDS = 8_000_000
-"""From this seed on, rmd also stops restarting workers."""
-
-LONG_PARTITION_SEEDS = 9_000_000
-"""From this seed on, one partition outlasts the takeover grace, and a power cut loses all unsynced data."""
-
-RAPID_CHANGE_SEEDS = 10_000_000
-"""From this seed on, there is no long partition. Agents are slow, and the configuration changes rapidly."""
-
-UCAST_SEEDS = 11_000_000
-"""From this seed on, runs are like the first ones, but with ucast media and the faults of `ha.sim.closed_ports`."""
 UCAST_ADAPTIVE_SHARE = 0.8
 
-UNCONFIRMED_SEEDS = 12_000_000
-"""From this seed on, the long partition isolates the DC during a change of what it would stop without quorum."""
-
-BLOCKING_SEEDS = 13_000_000
-"""From this seed on, a resource with on-fail=block fails just as the long partition isolates its node."""
-
-REMOTE_SEEDS = 14_000_000
-"""From this seed on, there are remote nodes, and sometimes a guest node (`ha.sim.remote.swarm`)."""
-
-ROUND_SEEDS = 15_000_000
-"""From this seed on, operators work during faults and slow agents, in rounds that are judged (`ha.sim.rounds`)."""
 ROUNDS = 3
 STICKY = "rsc_defaults resource-stickiness=1000"
 """Without stickiness the scheduler may rebalance at any time, so that every restart would have a cause."""
 
-POWER_OFF_SEEDS = 16_000_000
-"""From this seed on, the cluster has `profile vm` and detect-power-off, and the faults of `ha.sim.power_status`."""
-
-PARTIAL_SEEDS = 17_000_000
-"""From this seed on, disks, paths, workers and fence devices fail only halfway (`ha.sim.partial_failures`)."""
 PARTIAL_PROFILES = {1: "disks", 7: "held-up", 15: "held-up"}
 """By the seed modulo 16, the profiles that replace the drawn one."""
 PARTIAL_WATCHDOG_MS = 15_000
 """Twice this time is a sufficient stonith-watchdog-timeout for every deadtime and tie-breaker of these runs."""
 
-PAIR_SEEDS = 18_000_000
-"""From this seed on, there are two nodes, with every kind of fencing or none (`ha.sim.pairs`)."""
 TICKET, TICKETED = "main", "app"
 """A ticket, and the resource that needs it."""
-
-ARBITER_SEEDS = 19_000_000
-"""From this seed on, a node of a pair with an arbiter boots out of its peer's reach (`ha.sim.pairs.repaired_node`)."""
-
-PLANNED_STOP_SEEDS = 20_000_000
-"""From this seed on, nodes are stopped in maintenance, or after a failure was cleared (`ha.sim.planned_stops`)."""
-
-MIXED_SEEDS = 21_000_000
-"""From this seed on, partial failures overlap with operators, maintenance, node changes and an older release."""
-
-PLANNED_ACTION_SEEDS = 22_000_000
-"""From this seed on, planned actions must fence and reset nobody (`ha.sim.planned_actions`)."""
-
-FAILING_STOP_SEEDS = 23_000_000
-"""From this seed on, a resource's stop fails on some nodes after every boot (`ha.sim.failing_stops`)."""
 
 MIN_FAULTS, MAX_FAULTS = 5, 18
 
@@ -375,65 +310,66 @@ def plan(seed: int, layer: str = "heartbeat") -> Plan:
 
 def _drawn(seed: int) -> Plan:
     chance = Random(f"{seed}/plan")
-    if seed >= FAILING_STOP_SEEDS:
+    if seed >= ranges.FAILING_STOP_SEEDS:
         return _with_failing_stops(chance)
-    if seed >= PLANNED_ACTION_SEEDS:
+    if seed >= ranges.PLANNED_ACTION_SEEDS:
         return _with_planned_actions(chance)
-    if seed >= MIXED_SEEDS:
+    if seed >= ranges.MIXED_SEEDS:
         return _with_mixed_faults(chance)
-    if seed >= PLANNED_STOP_SEEDS:
+    if seed >= ranges.PLANNED_STOP_SEEDS:
         return _with_planned_stops(chance)
-    if seed >= ARBITER_SEEDS:
+    if seed >= ranges.ARBITER_SEEDS:
         return _with_repaired_node(chance)
-    if seed >= PAIR_SEEDS:
+    if seed >= ranges.PAIR_SEEDS:
         return _of_two_nodes(chance)
-    if seed >= PARTIAL_SEEDS:
+    if seed >= ranges.PARTIAL_SEEDS:
         drawn = _with_partial_failures(chance)
         return replace(drawn, profile=PARTIAL_PROFILES.get(seed % 16, drawn.profile))
-    if seed >= POWER_OFF_SEEDS:
+    if seed >= ranges.POWER_OFF_SEEDS:
         return _with_power_off_detection(chance)
-    if seed >= ROUND_SEEDS:
+    if seed >= ranges.ROUND_SEEDS:
         return _with_rounds(chance)
-    if seed >= REMOTE_SEEDS:
+    if seed >= ranges.REMOTE_SEEDS:
         return _with_remote_nodes(chance)
-    if seed >= BLOCKING_SEEDS:
+    if seed >= ranges.BLOCKING_SEEDS:
         return _with_blocking_failure(chance)
-    if seed >= UNCONFIRMED_SEEDS:
+    if seed >= ranges.UNCONFIRMED_SEEDS:
         return replace(_with_long_partition(chance), unconfirmed=True)
-    if seed >= UCAST_SEEDS:
+    if seed >= ranges.UCAST_SEEDS:
         detector = "adaptive" if chance.random() < UCAST_ADAPTIVE_SHARE else "fixed"
-        return replace(plan(seed % OPERATOR_SEEDS), ucast=True, detector=detector, newcomers=0, autojoin="none")
-    if seed >= RAPID_CHANGE_SEEDS:
+        return replace(plan(seed % ranges.OPERATOR_SEEDS), ucast=True, detector=detector, newcomers=0, autojoin="none")
+    if seed >= ranges.RAPID_CHANGE_SEEDS:
         return _with_rapid_changes(chance)
-    if seed >= LONG_PARTITION_SEEDS:
+    if seed >= ranges.LONG_PARTITION_SEEDS:
         return _with_long_partition(chance)
-    if seed >= TARGETED_SEEDS:
-        return replace(_with_targeted_faults(chance), gives_up=seed >= GIVING_UP_SEEDS)
+    if seed >= ranges.TARGETED_SEEDS:
+        return replace(_with_targeted_faults(chance), gives_up=seed >= ranges.GIVING_UP_SEEDS)
     nodes = chance.choice((2, 3, 3, 3, 4, MAX_NODES))
     fencing = chance.random() < 0.7
-    operators = OPERATOR_SEEDS <= seed < DISASTER_SEEDS
-    disaster = DISASTER_SEEDS <= seed < RESTART_SEEDS
-    restarts = seed >= RESTART_SEEDS
+    operators = ranges.OPERATOR_SEEDS <= seed < ranges.DISASTER_SEEDS
+    disaster = ranges.DISASTER_SEEDS <= seed < ranges.RESTART_SEEDS
+    restarts = seed >= ranges.RESTART_SEEDS
     changing = seed % 13 == CHANGING_SEEDS and not operators and not disaster
+    is_reconfigured = ranges.RECONFIGURED_SEEDS <= seed < ranges.RESTART_SEEDS
     return Plan(
         nodes=nodes,
         newcomers=NEWCOMERS if changing else 0,
         autojoin="other" if changing and seed // 13 % 3 == 0 else "none",
         fencing=fencing,
         operators=operators,
-        administrators=operators and seed >= RECONFIGURED_SEEDS,
-        migrations=operators and seed >= MIGRATING_SEEDS,
+        administrators=operators and seed >= ranges.RECONFIGURED_SEEDS,
+        migrations=operators and seed >= ranges.MIGRATING_SEEDS,
         disaster=disaster,
         restarts=restarts,
-        promotions=seed >= PROMOTING_SEEDS,
+        promotions=seed >= ranges.PROMOTING_SEEDS,
         watchdog_ms=(
             WATCHDOG_MS
             if not fencing and nodes > 2 and seed % 3 == WATCHDOG_SEEDS and not changing and not operators
             else 0
         ),
         watchdogs_fence=seed // 3 % 2 == 0,
-        profile="workers" if chance.random() < 0.2 and seed < DISASTER_SEEDS else "all",
-        faults=chance.randrange(MIN_FAULTS, MAX_FAULTS + 1) * (2 if RECONFIGURED_SEEDS <= seed < RESTART_SEEDS else 1),
+        profile="workers" if chance.random() < 0.2 and seed < ranges.DISASTER_SEEDS else "all",
+        faults=chance.randrange(MIN_FAULTS, MAX_FAULTS + 1) * (2 if is_reconfigured else 1),
         drift_ppm=tuple(chance.choice((0, 0, chance.randrange(-200, 200))) for _ in range(nodes)),
         media=chance.choice((1, 1, 2)),
         times="fast" if chance.random() < FAST_SHARE and nodes <= 3 else "default",

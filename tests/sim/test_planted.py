@@ -7,8 +7,15 @@ from functools import cache
 
 import pytest
 
-from ha.sim.plan import ARBITER_SEEDS, PAIR_SEEDS, PARTIAL_SEEDS, PLANNED_ACTION_SEEDS, PLANNED_STOP_SEEDS, ROUND_SEEDS
 from ha.sim.rounds import swarm_for
+from ha.sim.seed_ranges import (
+    ARBITER_SEEDS,
+    PAIR_SEEDS,
+    PARTIAL_SEEDS,
+    PLANNED_ACTION_SEEDS,
+    PLANNED_STOP_SEEDS,
+    ROUND_SEEDS,
+)
 from ha.sim.stack import make_world, swarm_configuration
 from ha.sim.swarm import Result
 from ha.sim.workers import Wrap

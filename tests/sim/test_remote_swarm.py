@@ -10,8 +10,8 @@ from msgspec.structs import replace
 
 from ha.lib.machine import Fence, Received
 from ha.remote.msg import HoldConnections
-from ha.sim.plan import REMOTE_SEEDS
 from ha.sim.remote.swarm import RemoteSwarm
+from ha.sim.seed_ranges import REMOTE_SEEDS
 from ha.sim.stack import make_world, swarm_configuration
 from ha.stonith.model.execution import RunFenceAgent
 from tests.sim.planted import Planted

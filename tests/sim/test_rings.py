@@ -13,8 +13,9 @@ from ha.ccm.msg import MembershipEvent
 from ha.corosync.model.api import Attached, QuorumChanged
 from ha.lib.machine import Finished, Send
 from ha.sim.__main__ import parser, run_seed
-from ha.sim.plan import GIVING_UP_SEEDS, LONG_PARTITION_SEEDS, PAIR_SEEDS, plan
+from ha.sim.plan import plan
 from ha.sim.scenario import Scenario, ScenarioError
+from ha.sim.seed_ranges import GIVING_UP_SEEDS, LONG_PARTITION_SEEDS, PAIR_SEEDS
 from ha.sim.stack import make_world, swarm_configuration
 from ha.sim.swarm import Swarm
 

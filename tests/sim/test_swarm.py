@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from ha.sim.__main__ import run_seed
-from ha.sim.plan import (
+from ha.sim.seed_ranges import (
     ARBITER_SEEDS,
     BLOCKING_SEEDS,
     FAILING_STOP_SEEDS,

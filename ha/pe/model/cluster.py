@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator
-from typing import ClassVar, Literal, NamedTuple, Protocol
+from typing import ClassVar, Literal, NamedTuple
 
 from ha.cib.language.digits import number
 from ha.cib.language.element import Element
@@ -20,6 +20,7 @@ from ha.pe.model.constraint import TicketDependency
 from ha.pe.model.document import Document
 from ha.pe.model.enums import Discovery, MultiplyActive, Requires
 from ha.pe.model.history import ResourceHistory
+from ha.pe.model.listener import Listener
 from ha.pe.model.properties import ClusterProperties
 from ha.pe.model.resource_index import ResourceIndex
 from ha.pe.model.roles import Role
@@ -622,24 +623,6 @@ class ParameterCheck(NamedTuple):
     is_last_failure: bool
 
 
-class Listener(Protocol):
-    """Receives the reasons for the scheduler's decisions. `reporter.Reporter` implements and documents the methods."""
-
-    def score(self, resource: Resource, node: Node, term: int, total: int, cause: str, fresh: bool = False) -> None: ...
-    def tentative(self, resource: Resource) -> None: ...
-    def settled(self, resource: Resource, kept: bool) -> None: ...
-    def promotion_term(self, resource: Resource, term: int, total: int, cause: str, fresh: bool = False) -> None: ...
-    def table(self, stage: str, resource: Resource) -> None: ...
-    def promotion(self, resource: Resource, node: Node | None, score: int) -> None: ...
-    def assigned(self, resource: Resource, node: Node | None) -> None: ...
-    def refused(self, resource: Resource, cause: str) -> None: ...
-    def role(self, resource: Resource, role: Role, cause: str) -> None: ...
-    def action(self, action: Action, what: str, cause: str) -> None: ...
-    def capacity(self, stage: str, node: Node) -> None: ...
-    def utilization(self, resource: Resource, node: Node) -> None: ...
-    def notice(self, text: str) -> None: ...
-
-
 class Cluster(ClusterProperties):
     """The state of one scheduler run: what the CIB contains, and what has been decided so far."""
 
@@ -651,8 +634,9 @@ class Cluster(ClusterProperties):
     )  # fmt: skip
 
     def __init__(
-        self, document: Document, now: int, reporter: Listener, kind_of: Callable[[str], type[Resource] | None]
-    ) -> None:
+        self, document: Document, now: int, reporter: Listener[Resource, Node, Action],
+        kind_of: Callable[[str], type[Resource] | None],
+    ) -> None:  # fmt: skip
         super().__init__(document, now)
         self.reporter = reporter
         self.kind_of = kind_of
