@@ -7,7 +7,7 @@ It would also fence the node a second time if the DC is elsewhere, because only 
 
 Rule. Only a successful fencing in the history, at or after the failure, counts. While the cluster is responsible for
 the node, wait for that entry. Request a fencing only if the cluster has quorum and no reason of its own, for example
-because dlm_controld alone has died on the node.
+because dlm_controld alone has died on the node. The halves of a split pair take turns with that request too.
 """
 
 from __future__ import annotations
@@ -25,7 +25,8 @@ from ha.heartbeat.msg import GetNodes, Nodes
 from ha.pe.model.cluster import Cluster
 from ha.pe.view import is_there, view_of
 from ha.root import Root
-from ha.stonith.msg import FenceEvent
+from ha.stonith.model.fence_race import automatic_lead_ms
+from ha.stonith.msg import FenceEvent, Race
 
 TIMEOUT_S = 300
 HEAD_START_S = 10
@@ -71,6 +72,18 @@ def reason_to_wait(cluster: Cluster, name: str, *, is_reachable: bool, is_pendin
     return ""
 
 
+def race_with(nodes: Nodes, name: str) -> Race | None:
+    """Return this node's standing if it is one of two and has lost the other, which may be making the same request.
+
+    This program does not know which node was the DC, so it takes one of the last turns. The lead also covers the
+    interval in which the two programs review the cluster.
+    """
+    others = [line.node for line in nodes.nodes if line.kind == "normal" and line.node != name]
+    if len(others) != 1 or _is_reachable(nodes, name):
+        return None
+    return Race(role="unsettled", lead_ms=automatic_lead_ms(0) + REVIEW_S * 1000, has_first_name=others[0] < name)
+
+
 def ensure_fenced(
     root: Root, name: str, fail_time_s: int, report: Callable[[str], None], *, timeout_s: float = TIMEOUT_S,
     head_start_s: float = HEAD_START_S,
@@ -107,6 +120,10 @@ def read_nodes(root: Root) -> Nodes:
     return ask(root, "heartbeat", Nodes, lambda _: GetNodes(), program=PROGRAM)
 
 
+def _is_reachable(nodes: Nodes, name: str) -> bool:
+    return any(line.node == name and line.state in ("up", "active") for line in nodes.nodes)
+
+
 def _is_pending(events: Sequence[FenceEvent]) -> bool:
     return any(event.state == "pending" and event.action != "on" for event in events)
 
@@ -115,7 +132,7 @@ def _reason_to_wait(root: Root, cluster: Cluster, name: str, events: Sequence[Fe
     return reason_to_wait(
         cluster,
         name,
-        is_reachable=any(line.node == name and line.state in ("up", "active") for line in read_nodes(root).nodes),
+        is_reachable=_is_reachable(read_nodes(root), name),
         is_pending=_is_pending(events),
         is_disarmed=requests.status(root).disarmed_until_s > 0,
     )
@@ -123,7 +140,8 @@ def _reason_to_wait(root: Root, cluster: Cluster, name: str, events: Sequence[Fe
 
 def _fence(root: Root, cluster: Cluster, name: str, fail_time_s: int) -> FenceEvent:
     """Fence the node with stonith-action: a reboot would switch on a node that the operator wants to stay off."""
-    requests.fence(root, name, cluster.fence_action, timeout_s=TIMEOUT_S, program=PROGRAM)
+    race = race_with(read_nodes(root), name)
+    requests.fence(root, name, cluster.fence_action, timeout_s=TIMEOUT_S, race=race, program=PROGRAM)
     event = confirmation(requests.history(root, name, program=PROGRAM), fail_time_s)
     if event is None:
         raise ClientError(Exit.ERROR, f"{name} was fenced, but before fail_time {fail_time_s}: check this node's clock")

@@ -23,6 +23,7 @@ from ha.stonith.msg import (
     FencingStatus,
     ForgetFenceHistory,
     GetFenceHistory,
+    Race,
 )
 
 FENCE_TIMEOUT_S = 120
@@ -31,12 +32,13 @@ POLL_S = 0.2
 
 def fence(
     root: Root, node: str, action: FenceAction = "reboot", *, timeout_s: float = FENCE_TIMEOUT_S, delay_s: float = 0,
-    program: str = "ha",
+    race: Race | None = None, program: str = "ha",
 ) -> Fenced:  # fmt: skip
     """Fence a node, and return when a device has confirmed it. Fails with 105 if no device can fence the node.
 
     `timeout_s` limits each attempt, so with several devices or nodes the call can take longer. It ends without a result
     only if stonithd dies (102) or hangs (124). A negative `delay_s` also turns off the delays of the devices.
+    With `race`, stonithd waits for this node's turn.
     """
     require_running_cluster("fencing")
     target, timeout_ms, delay_ms = node_key(node), int(timeout_s * 1000), max(0, int(delay_s * 1000))
@@ -49,6 +51,7 @@ def fence(
             timeout_ms=timeout_ms,
             delay_ms=delay_ms,
             skips_delays=delay_s < 0,
+            race=race,
         )
 
     def probe(number: str) -> GetFenceHistory:

@@ -11,10 +11,11 @@ import pytest
 
 from ha.cli.dlm_fence import MAX_INPUT_BYTES, parse_request
 from ha.client.errors import ClientError
-from ha.client.fencing.dlm import confirmation, name_of, reason_to_wait
+from ha.client.fencing.dlm import confirmation, name_of, race_with, reason_to_wait
 from ha.heartbeat.msg import NodeLine, Nodes
 from ha.pe.view import view_of
 from ha.root import shipped
+from ha.stonith.model.fence_race import DEVICE_MS, Delays, race_wait_ms
 from ha.stonith.msg import FenceEvent
 
 MEMBER = 'in_ccm="true" crmd="online" join="member" expected="member"'
@@ -108,6 +109,23 @@ def test_a_node_that_the_cluster_will_not_fence_needs_a_request():
     assert reason(MEMBER, reachable=True) == ""
     assert reason(DOWN) == ""
     assert reason(LOST, option="maintenance-mode", value="true") == ""
+
+
+def nodes_in(**states):
+    return Nodes(nodes=[NodeLine(node=name, kind="normal", state=state, links={}) for name, state in states.items()])
+
+
+@pytest.mark.parametrize("delay_ms", [0, 2_000, 15_000])
+def test_the_halves_of_a_split_pair_make_their_requests_in_turn(delay_ms):
+    for_n1, for_n2 = Delays(delay_ms, delay_ms, delay_ms), Delays()
+    call_of_n1 = race_wait_ms(race_with(nodes_in(n1="active", n2="dead"), "n2"), for_n2, for_n1)
+    call_of_n2 = race_wait_ms(race_with(nodes_in(n1="dead", n2="active"), "n1"), for_n1, for_n2) + delay_ms
+    assert call_of_n2 - call_of_n1 > DEVICE_MS
+
+
+def test_no_race_delays_the_fencing_of_a_member_or_of_one_of_three():
+    assert race_with(nodes_in(n1="active", n2="active"), "n2") is None
+    assert race_with(nodes_in(n1="active", n2="dead", n3="active"), "n2") is None
 
 
 def test_the_script_fails_if_the_cluster_does_not_run(short_path):
