@@ -95,8 +95,7 @@ OUTSIDE_THE_CIB = {
 }  # fmt: skip
 """Not even the commands that print the CIB may show these."""
 NOT_FOR_AGENTS = {
-    "Xq7option", "Xq7nodeattribute", "Xq7transient", "Xq7meta", "Xq7bundle", "Xq7remotekey", "Xq7tiebreaker",
-    "Xq7stonithhost",
+    "Xq7option", "Xq7nodeattribute", "Xq7transient", "Xq7bundle", "Xq7remotekey", "Xq7tiebreaker", "Xq7stonithhost",
 }  # fmt: skip
 ALL = OUTSIDE_THE_CIB | set(MARK.findall(" ".join([CONFIGURATION, *COMMANDS])))
 
