@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """`python -m tests.conformance.yaml_round_trip CASES`: every scheduler case survives the YAML form.
 
-For each case: applying its export changes nothing; applying it to an emptied copy (status kept) gives the same decision
-and the same export; and a second apply changes nothing. All through the `ha` command, with CIB_file.
+For each case: applying its export changes nothing, an emptied copy (status kept) accepts it, and a second apply changes
+nothing. That goes through the `ha` command, with CIB_file. The command gives new resources their agents' advice, so the
+export is also merged into the emptied copy without it. That must give the same decision and the same export.
 """
 
 from __future__ import annotations
@@ -19,6 +20,8 @@ from lxml import etree
 
 from ha.cib.language.parse import parse
 from ha.cli.ha.root_group import main as ha
+from ha.config.form.merging import merge
+from ha.config.form.reading import read_form
 from tests.conformance import checker
 from tests.conformance.cases import call, case_folders, part_of
 
@@ -59,6 +62,8 @@ def faults(cases: Any, case: Any, folder: Path) -> Iterator[str]:
         if again.exit_code or cib.read_bytes() != before:
             yield f"applying it to {cib.name} is not without effect: {again.output.strip()[-400:]}"
     if first.exit_code == 0:
+        root.replace(root.find("configuration"), merge(read_form(form.read_bytes(), form.name), root).configuration)
+        emptied.write_bytes(etree.tostring(root))
         if run(emptied, "config", "export").stdout != exported.stdout:
             yield "the second export differs"
         wanted, found = decision(original, case.args), decision(emptied, case.args)
