@@ -131,11 +131,13 @@ class Admission:
         """Answer a retry of a write that is already in the document, as soon as that write is committed.
 
         A write from an earlier ballot is committed by the first entry of a ballot with quorum. Without quorum its fate
-        is open, so no answer is sent: the caller times out with "unknown", or is answered once quorum is back. A
-        survivor does answer for the status of nodes, because attrd would write nothing else meanwhile.
+        is open, so no answer is sent: the caller times out with "unknown", or is answered once quorum is back. The
+        exception is a status of nodes that would also be accepted as a new write, because attrd would write nothing
+        else meanwhile, and agents would hang in their stops.
         """
         seq = self._followers.uncommitted_entry_of(requester.request_id)
-        is_answerable = self._context.is_survivor and survivor_writes.addresses_node_status(forward.write)
+        needs_no_quorum = self._context.is_survivor or (forward.module and forward.write.view is None)
+        is_answerable = needs_no_quorum and survivor_writes.addresses_node_status(forward.write)
         if seq is not None:
             self._replies.answer_at_commit(seq, requester)
         elif not (self._context.quorate(self._followers.ballot.view) or is_answerable):
