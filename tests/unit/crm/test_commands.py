@@ -67,6 +67,9 @@ def answer(message: Message) -> Message | None:
             return MembershipEvent(event="NEW_MEMBERSHIP", view=view)
         case Query(xpath=xpath) if xpath.startswith("/cib/configuration/resources"):
             return Answer(request_id=message.request_id, rc=105, reason=f"nothing at {xpath}")
+        case Query(xpath="", scope=""):
+            whole = f'<cib admin_epoch="0" epoch="7" num_updates="1"><configuration>{NODES}</configuration></cib>'
+            return Answer(request_id=message.request_id, xml=whole, version=Version(0, 7, 1))
         case Query():
             return Answer(request_id=message.request_id, xml=NODES, version=Version(0, 7, 1))
     return None
