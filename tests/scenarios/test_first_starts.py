@@ -111,14 +111,14 @@ def test_all_instances_share_the_limit(lines):
 
 
 @pytest.mark.heavy
-def test_other_parameters_get_another_node_fenced():
+def test_a_second_mistake_gets_no_second_node_fenced():
     site = Site(3)
     site.break_target("start", "stop")
     site.apply(TARGET)
     site.apply(TARGET.replace("fake=1", "fake=2"))
     site.clean_up("target", site.entry, only_failed=True)
     site.settle()
-    assert (site.fencings, len(site.blocks())) == (2, 1)
+    assert (site.fencings, len(site.blocks())) == (1, 1)
 
 
 @pytest.mark.parametrize("is_by_node", [False, pytest.param(True, marks=pytest.mark.heavy)])

@@ -3,7 +3,7 @@
 
 With a mistyped parameter, many agents fail their stop as well as their start, on every node. From this record,
 `failed_stops` lets only the first of these stops get a node fenced. A stop has the parameters of its start, even if
-they have been corrected since.
+they have been corrected since. That first stop counts until the resource starts, because a correction may be wrong too.
 
 A resource without a mark counts as never started, for example one that has been stopped since an upgrade. That error
 leaves one resource blocked, while the opposite one would fence every node.
@@ -42,7 +42,8 @@ class FirstStarts:
         configuration = self._configuration.current
         has_lost_rules = result.started_as is not None and name in configuration.varying_definitions
         is_unknown = has_lost_rules or not configuration.has(name)  # the definition of its start cannot be compared
-        marks = [each for each in self._marks_for(name).values() if is_unknown or each.definition == failure.definition]
+        known = self._marks_for(name).values()
+        marks = [each for each in known if is_unknown or each.failed_stop or each.definition == failure.definition]
         if not marks:
             self._set(node, name, failure)
         return bool(marks) and all(each.failed_stop not in ("", failure.failed_stop) for each in marks)
