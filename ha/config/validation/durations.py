@@ -24,7 +24,7 @@ from ha.cib.language.options import BY_NAME, ClusterOptions
 from ha.cib.language.values import exact_milliseconds
 from ha.config.days import DURATION_OPTIONS
 from ha.config.validation.attributes import META, place_of
-from ha.config.validation.finding import Finding
+from ha.config.validation.finding import Finding, Severity
 from ha.config.validation.parameters import PARAMETERS
 from ha.config.validation.tree import RESOURCE_TAGS, Pair, Tree, label
 
@@ -46,12 +46,17 @@ _WITH_MONTHS = re.compile(r"P([0-9]+)M")
 
 
 def duration_findings(tree: Tree) -> Iterator[Finding]:
-    """Yield a warning for each duration that probably has the wrong unit, exceeds its limit, or is a timeout of 0."""
+    """Yield a warning for each duration that probably has the wrong unit, exceeds its limit, or is a timeout of 0.
+
+    A timeout that no operation or fencing could keep is an error, because it gets one node after another fenced.
+    """
     for holder, pair in _durations(tree):
         if doubt := _doubt(pair.name, pair.value.strip()):
             text = f"{place_of(holder)}: {pair.name}={pair.value} {doubt[0]}"
+            is_fatal = pair.name != "interval" and _is_too_short(pair.name, pair.value)
+            severity: Severity = "error" if is_fatal else "warning"
             yield Finding(
-                "warning", "unlikely-value", label(holder), pair.name, text, "", pair.value, pair.id, remedy=doubt[1]
+                severity, "unlikely-value", label(holder), pair.name, text, "", pair.value, pair.id, remedy=doubt[1]
             )
 
 
@@ -67,6 +72,10 @@ def _durations(tree: Tree) -> Iterator[tuple[Element, Pair]]:
         yield from ((holder, pair) for pair in tree.pairs(holder, SET_TAG) if pair.name in DURATION_OPTIONS)
 
 
+def _is_too_short(name: str, text: str) -> bool:
+    return 0 < (exact_milliseconds(text.strip()) or 0) < _TOO_SHORT_MS.get(name, 0) and "ms" in text.lower()
+
+
 def _doubt(name: str, text: str) -> tuple[str, str] | None:
     """Return what a doubtful duration means, and the remedy."""
     value_ms = exact_milliseconds(text)
@@ -77,7 +86,7 @@ def _doubt(name: str, text: str) -> tuple[str, str] | None:
         return f"{meaning}, because a number without a unit means seconds", f"write {text}ms, or {text}s if you mean it"
     if months := _WITH_MONTHS.fullmatch(text):
         return "counts months, not minutes", f"write {months[1]}min, or give the time in days if you mean it"
-    if 0 < value_ms < _TOO_SHORT_MS.get(name, 0) and "ms" in text.lower():
+    if _is_too_short(name, text):
         effect = "would keep the node busy" if name == "interval" else "is too short, and would end in a failure"
         return f"is in milliseconds, which {effect}", f"for seconds, write {value_ms}s"
     if name in BY_NAME and value_ms > DAY_MS and BY_NAME[name].kind.read(text) == DAY_MS:

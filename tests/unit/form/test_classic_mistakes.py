@@ -102,16 +102,13 @@ WARNINGS = [
     (one("operations: {stop: [timeout: 10s, timeout: 5min]}"), "only the first, a-stop, applies"),
     (one("operations: {stop: {on-fail: standby}}"), "on-fail=standby has no effect on a stop"),
     (one("operations: {stop: {timeout: 20000}}"), "5.6 hours, because a number without a unit means seconds"),
-    (one("operations: {stop: {timeout: 20ms}}"), "for seconds, write 20s"),
     (one("operations: {stop: {timeout: P5M}}"), "counts months"),
     (one("operations: {stop: {timeout: 0}}"), "does not turn the timeout off"),
     (one("monitor: 1000"), "write 1000ms"),
     (one("monitor: 10ms"), "for seconds, write 10s"),
     (one("meta: {failure-timeout: 60000}"), "write 60000ms"),
     (one("meta: {check-http: ''}"), "there is no check"),
-    (one("check: {tcp: 'a:1', timeout: 2ms}"), "for seconds, write 2s"),
     (one("check: {tcp: 'a:1', timeout: 1min}, operations: {monitor: 10s}"), "raise the monitor's timeout"),
-    ("defaults: {operation: {timeout: 30ms}}", "for seconds, write 30s"),
     ("options: {stonith-timeout: 60000}", "write 60000ms"),
     (one("utilization: {cpu: 1}"), "ha option set placement-strategy"),
     (constrained("location: {resource: a, node: '', score: -INFINITY}"), "its node is empty"),
@@ -128,6 +125,21 @@ def test_a_mistake_gets_one_warning_when_it_is_new(text, words):
     assert message.startswith("warning: ")
     assert words in message
     assert messages(text, before=text) == []
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        one("operations: {stop: {timeout: 20ms}}"),
+        one("check: {tcp: 'a:1', timeout: 20ms}"),
+        "defaults: {operation: {timeout: 20ms}}",
+        "options: {stonith-timeout: 20ms}",
+    ],
+)
+def test_a_timeout_that_nothing_could_keep_is_refused_when_it_is_new(text):
+    [message] = messages(text)
+    assert message.startswith("error: ") and "for seconds, write 20s" in message
+    assert not any(each.startswith("error: ") for each in messages(text, before=text))
 
 
 @pytest.mark.parametrize(
