@@ -185,6 +185,8 @@ def fence(node: str, action: Literal["reboot", "off"] | None, mode: Mode, root: 
     def act() -> None:
         done = requests.fence(root, target.node, action, timeout_s=mode.timeout_s)
         terminal.line(f"{target.node} is fenced ({action}) by {done.device}")
+        if mode.wait:
+            by_hand.await_notice(root, target.node)
 
     _act_and_wait(root, act, mode, f"fencing {target.node}")
 
@@ -209,6 +211,8 @@ def confirm(node: str, mode: Mode, root: Root) -> None:
     def act() -> None:
         requests.confirm(root, target.node)
         terminal.line(f"{target.node} is confirmed as powered off")
+        if mode.wait:
+            by_hand.await_notice(root, target.node)
 
     _act_and_wait(root, act, mode, WAITING)
 

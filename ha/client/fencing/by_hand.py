@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import time
 from typing import Literal
 
 from msgspec import Struct
@@ -17,6 +18,9 @@ from ha.client.source.names import unknown_name
 from ha.client.source.workers import require_running_cluster
 from ha.root import Root
 from ha.stonith.msg import FenceEvent
+
+NOTICE_S, POLL_S = 2, 0.05
+"""The longest wait for the DC to take note of a fencing. A DC without quorum may never record it."""
 
 
 class Target(Struct, frozen=True):
@@ -46,6 +50,16 @@ def target(root: Root, name: str, *, must_be_lost: bool = False) -> Target:
         raise ClientError(Exit.UNSAFE, f"{name} is connected, so it is not off. ", remedy)
     resources = tuple(each.xml_id for each in node.running if each.is_primitive) if node is not None else ()
     return Target(name, levels.get(name, []), resources, cluster.fence_action)
+
+
+def await_notice(root: Root, name: str) -> None:
+    """Wait until the DC has recorded that a node is down. Until then it is idle, although the recovery is due."""
+    deadline = time.monotonic() + NOTICE_S
+    while time.monotonic() < deadline:
+        node = read_cluster(root).node(name)
+        if node is None or not (node.online or node.unclean):
+            return
+        time.sleep(POLL_S)
 
 
 def history(root: Root, name: str = "") -> list[FenceEvent]:

@@ -93,4 +93,10 @@ def confirm(root: Root, name: str) -> Intent:
 def _recovery(root: Root, target: by_hand.Target, warning: str, act: Callable[[], object]) -> Intent:
     names = enumerate_names(target.resources)
     note = f"The cluster then recovers {names}." if names else "No resource is active there."
-    return Intent(Proposal(replace(Proposer(root).propose().plan, forecast=None), (warning,)), (note,), act)
+
+    def act_until_noticed() -> None:
+        act()
+        by_hand.await_notice(root, target.node)
+
+    proposal = Proposal(replace(Proposer(root).propose().plan, forecast=None), (warning,))
+    return Intent(proposal, (note,), act_until_noticed)
