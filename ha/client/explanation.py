@@ -9,6 +9,7 @@ from datetime import datetime
 from itertools import pairwise
 from typing import Literal
 
+from lxml import etree
 from msgspec import Struct
 from msgspec.structs import replace
 
@@ -19,6 +20,7 @@ from ha.client.exit_codes import Exit
 from ha.client.plan.model import PlanError, configured_name
 from ha.client.source.cib import read_cib
 from ha.client.source.waits import dc_waits
+from ha.client.status.known_state import as_far_as_known
 from ha.config.name_lists import listed
 from ha.config.spelling import did_you_mean, nearest
 from ha.pe.explain import account
@@ -89,6 +91,8 @@ def explain(root: Root, resource: str, node: str | None = None) -> Explanation:
     cib, waiting = read_cib(root, "ha"), dc_waits(root)
     with paused_collector():  # the search collects between its trials
         judged = _judged(cib, int(time.time()))
+        if (known := as_far_as_known(root, judged.cluster)) is not judged.cluster:
+            judged = _judged(etree.tostring(known.document.root), known.now)
         found = _explained(judged, resource, node, time.monotonic)
         return replace(_with_recent_change(root, judged, found), waiting=waiting)
 

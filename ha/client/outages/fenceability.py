@@ -31,7 +31,7 @@ def lost_fencing(
         obstacle = new.obstacle(node.name, remaining, quorate=quorate)
         if obstacle and not old.obstacle(node.name, members, quorate=quorate):
             by_obstacle[obstacle].append(node.name)
-    remedy = "first add another fence device: ha fencing add NAME AGENT KEY=VALUE..."
+    remedy = "first add another fence device; see ha fencing add --help"
     return [
         Harm(
             "node-unfenceable",

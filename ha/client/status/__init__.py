@@ -9,6 +9,7 @@ reading      asks the workers, and returns the status
 observations their answers, as values
 verdict      the status and its verdict, as a pure function of the CIB and the observations
 startup      a node that has just started, while its CIB has the state from before
+known_state  the same rule for the commands that show where resources run
 scheduling   what the scheduler has left to do, and what it cannot do
 fenceability whether every node can be fenced
 monitors     whether the monitors really run

@@ -20,7 +20,6 @@ from msgspec.structs import replace
 from ha.cib.language.node_names import node_key
 from ha.cib.model.version import version_of
 from ha.client.problems import Problem, error, not_checked
-from ha.client.source.cib_choice import chosen_file
 from ha.client.source.crmd_state import BRIEF_TIMEOUT_MS, crmd_state
 from ha.client.source.member_reports import MemberReport
 from ha.client.source.optional import ANSWER_TIMEOUT_MS, try_ask
@@ -60,12 +59,10 @@ def read_start(
 
 
 def ask_for_start(root: Root, cluster: Cluster) -> Start | None:
-    """Like `read_start`, for a tool that has asked no worker yet. A CIB from a file has no start.
+    """Like `read_start`, for a tool that has asked no worker yet.
 
     Agents call such tools often, also during a failover. So the DC is asked only while a member is silent, and briefly.
     """
-    if chosen_file() is not None:
-        return None
     state, peers = crmd_state(root), try_ask(root, "heartbeat", GetNodes(), Nodes, BRIEF_TIMEOUT_MS)
     own = root.node_name()
     is_one_silent = peers is not None and not {own, *_alive(peers)}.issuperset(map(node_key, online_members(cluster)))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""crm_mon and cibadmin on a node whose CIB dates from before a power cut."""
+"""The commands that read the state, on a node whose CIB dates from before a power cut."""
 
 from types import SimpleNamespace
 
@@ -9,6 +9,8 @@ from msgspec.structs import replace
 
 from ha.cli.compat import cibadmin
 from ha.cli.compat.crm_mon import command as crm_mon
+from ha.cli.compat.crm_resource import listing, session
+from ha.client import explanation, resource_list
 from ha.client.source import workers
 from ha.client.source.cib import open_cib
 from ha.crm.msg import Startup, State
@@ -40,6 +42,10 @@ def node(short_path, monkeypatch):
     monkeypatch.setenv("HA_ROOT", str(short_path))
     monkeypatch.setattr(crm_mon, "read_cib", lambda *_: STORED)
     monkeypatch.setattr(cibadmin, "open_cib", lambda *_: source)
+    monkeypatch.setattr(session, "open_cib", lambda *_: source)
+    monkeypatch.setattr(explanation, "read_cib", lambda *_: STORED)
+    monkeypatch.setattr(explanation, "dc_waits", lambda _: ())
+    monkeypatch.setattr(resource_list, "current_cib", lambda _: etree.fromstring(STORED))
 
     def answering(own, dc=None, alive=(), active=()):
         asked = []
@@ -76,6 +82,15 @@ def test_a_node_that_starts_alone_claims_nothing(node, capsys, state):
     assert monitor(capsys) == ("false", ["pending", "unclean", "unclean"], "false")
     assert crm_mon.main(["--simple-status"]) == 1
     assert "No DC" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(("active", "nodes"), [((), []), (["db"], ["n3"])], ids=["power cut", "restart of the crmd"])
+def test_the_commands_for_one_resource_follow_the_same_rule(node, short_path, active, nodes):
+    node(ALONE, active=active)
+    root = Root(str(short_path))
+    assert [name for name, _ in listing.places(session.Session(root, SimpleNamespace(resource="web")))] == nodes
+    assert list(resource_list.statuses(root)[0].nodes) == nodes
+    assert ("n3" in [each.node for each in explanation.explain(root, "web").nodes if each.chosen]) == bool(nodes)
 
 
 def test_a_node_that_follows_a_waiting_dc_does_not_show_the_absent_one_online(node, capsys):

@@ -35,7 +35,7 @@ from ha.client.source.cib import read_cib
 from ha.client.source.cib_choice import chosen_file
 from ha.client.source.durations import DurationError, parse_duration
 from ha.client.source.pending_operations import without_hidden_operations
-from ha.client.status.startup import ask_for_start, without_stored_state
+from ha.client.status.known_state import as_far_as_known
 from ha.lib.escaping import printable
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.document import CibError
@@ -242,13 +242,7 @@ def read_cluster(root: Root, options: argparse.Namespace) -> Cluster:
     cluster = view_of(read_cib(root, PROGRAM), int(time.time()))
     if options.caller is not None:
         options.caller.on_cluster(cluster)
-    return without_hidden_operations(_as_far_as_known(root, cluster))
-
-
-def _as_far_as_known(root: Root, cluster: Cluster) -> Cluster:
-    """Return the cluster without the state that a starting node has only read from its disk."""
-    start = ask_for_start(root, cluster)
-    return cluster if start is None else without_stored_state(cluster, start, root.node_name())
+    return without_hidden_operations(as_far_as_known(root, cluster))
 
 
 def show_once(root: Root, options: argparse.Namespace, form: str) -> int:
@@ -312,7 +306,7 @@ def _text(cluster: Cluster, sections: Sections, options: argparse.Namespace, fen
 def simple_status(root: Root) -> int:
     """Print a one-line status for Nagios. Return 0 if all nodes are online, 1 if not, and 2 without a CIB."""
     try:
-        cluster = _as_far_as_known(root, view_of(read_cib(root, PROGRAM), int(time.time())))
+        cluster = as_far_as_known(root, view_of(read_cib(root, PROGRAM), int(time.time())))
     except (SourceError, CibError) as error:
         print(f"CLUSTER CRIT: {printable(str(error))}")
         return NAGIOS_CRITICAL

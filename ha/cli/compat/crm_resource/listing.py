@@ -19,6 +19,7 @@ from ha.cli.render.resource_text import resource_lines
 from ha.cli.render.status_style import Style, parts_of
 from ha.client.editing.editor import with_members
 from ha.client.source.pending_operations import without_hidden_operations
+from ha.client.status.known_state import as_far_as_known
 from ha.pe.model.roles import Role
 from ha.pe.view import instances, moment, primitives
 
@@ -60,6 +61,8 @@ def places(session: Session) -> list[tuple[str, bool]]:
 
     The plain id of a cloned resource stands for all its instances, `db:0` for one.
     """
+    if (known := as_far_as_known(session.root, session.cluster)) is not session.cluster:
+        session.editor.reload(etree.tostring(known.document.root))
     resource = session.resource()
     if resource.is_clone:
         parts = resource.children
