@@ -205,5 +205,5 @@ def _require_stops(running: dict[str, list[str]], steps: Iterable[Step]) -> None
                 Exit.UNSAFE,
                 f"cannot delete {name}: it runs on {', '.join(nodes)} and the cluster cannot stop it, because it is "
                 "unmanaged, in maintenance or blocked. ",
-                f"For details, run: ha explain {name}",
+                f"To delete it without a stop, see docs/resources.md. For details, run: ha explain {name}",
             )
