@@ -7,15 +7,18 @@ from collections.abc import Iterator
 from itertools import chain
 
 from ha.cib.language.element import Element, children
+from ha.cib.language.parse import parse_own
 from ha.cib.language.xml_text import quoteattr
-from ha.cib.model.query import address_of
+from ha.cib.model.query import address_of, select
 from ha.client.editing.editor import Editor
-from ha.client.source.shared_pairs import make_own, shared_pairs
+from ha.client.source.shared_pairs import detach_users, make_own, shared_pairs
 from ha.pe.model.cluster import Resource
 
 PARAMETERS, META, UTILIZATION = "instance_attributes", "meta_attributes", "utilization"
 TRIAL_ID_PREFIX = "ha-trial-"
 """Begins the id of a set that `ha resource try` has added, and will remove with all its values."""
+_OF_ONE_RESOURCE = frozenset({"target-role", "is-managed", "maintenance"})
+"""A change of these meta attributes is an order for one resource, even if others use its sets by id-ref."""
 
 
 def find_pair(element: Element, tag: str, name: str) -> Element | None:
@@ -61,6 +64,7 @@ class Values:
         A new nvpair goes into the set `set_id`, else into the first set without a rule, else into a new one.
         """
         tag, resource = self._tag, str(element.get("id"))
+        element = self._current(element, name)
         places = self._own_places(element, name) or [self._new_place(element, name)]
         sets = "".join(
             f"<{tag} id={quoteattr(set_id)}>"
@@ -73,20 +77,38 @@ class Values:
 
     def delete(self, element: Element, name: str) -> str:
         """Remove an attribute. Returns the id of its nvpair, or "" if there was none."""
-        pair_ids = [pair_id for _, pair_id in self._own_places(element, name)]
+        pair_ids = [pair_id for _, pair_id in self._own_places(self._current(element, name), name)]
         for pair_id in pair_ids:
             self._editor.write("delete", f"<nvpair id={quoteattr(pair_id)}/>", scope="resources")
         return next(iter(pair_ids), "")
+
+    def _must_isolate(self, element: Element, name: str) -> bool:
+        """Return True if the attribute must change for this resource alone, and the CIB has shared ones."""
+        if self._tag != META or name not in _OF_ONE_RESOURCE or self._set_id or self._pair_id:
+            return False
+        return bool(element.xpath(f"/cib/configuration//{META}[@id-ref or nvpair/@id-ref]"))
+
+    def _current(self, element: Element, name: str) -> Element:
+        """Return the definition as it is now, if the change of another resource may have replaced its references."""
+        if not self._must_isolate(element, name):
+            return element
+        return next(iter(select(parse_own(self._editor.reload().cib.read()), address_of(element))), element)
 
     def _own_places(self, element: Element, name: str) -> list[tuple[str, str]]:
         """Return the ids of the sets and nvpairs that must change. Shared pairs first become the resource's own."""
         places = self._find(element, name)
         if self._is_shared(element, name):
             places += make_own(self._editor.cib, address_of(element), self._tag, name)
+        for set_id, pair_id in places if self._must_isolate(element, name) else ():
+            detach_users(self._editor.cib, set_id, pair_id, name)
         return places
 
     def _new_place(self, element: Element, name: str) -> tuple[str, str]:
-        block = next((each for each in self._sets(element) if self._set_id or each.find("rule") is None), None)
+        blocks = [each for each in self._sets(element) if self._set_id or each.find("rule") is None]
+        if self._must_isolate(element, name):
+            used = {each.get("id-ref") for each in element.getroottree().iterfind(f".//{META}[@id-ref]")}
+            blocks = [each for each in blocks if each.get("id") not in used]
+        block = next(iter(blocks), None)
         if block is not None:
             set_id = str(block.get("id"))
         else:

@@ -68,6 +68,20 @@ def make_own(cib: CibSource, owner_xpath: str, tag: str, name: str) -> list[tupl
     return made
 
 
+def detach_users(cib: CibSource, set_id: str, pair_id: str, name: str) -> None:
+    """Give a copy of a pair to all others that refer to it or to its set. Raises SourceError.
+
+    A change of the pair then concerns only the owner of the set.
+    """
+    users: dict[tuple[str, str, str], None] = {}
+    for reference in parse_own(cib.read()).iterfind("configuration//*[@id-ref]"):
+        if reference.get("id-ref") in (set_id, pair_id):
+            place = next(reference.iterancestors()) if reference.tag == "nvpair" else reference
+            users[address_of(next(place.iterancestors())), str(place.tag), reference.get("name", name)] = None
+    for user in users:
+        make_own(cib, *user)
+
+
 def _definition_of(pair: Element, shared: list[SharedPair]) -> Element | None:
     """Return the definition if `pair` refers to one of the shared pairs, under the name that they have."""
     found = (each for each in shared if each.definition.get("id") == pair.get("id-ref"))

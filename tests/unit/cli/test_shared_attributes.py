@@ -6,6 +6,8 @@ import time
 import pytest
 
 from ha.cli.compat import crm_attribute, crm_resource
+from ha.client.editing import restart
+from ha.client.editing.editor import Editor
 from ha.client.secrets import stored
 from ha.client.source.cib import open_cib
 from ha.client.source.xml_input import parsed
@@ -87,6 +89,50 @@ def test_a_shared_target_role_does_not_defeat_start_and_stop(file, use, wrapper,
     write_resources(file, "meta_attributes", "target-role", use, before, wrapper)
     ha(f"resource {verb} {'b' if wrapper == '{}' else 'outer'}")
     assert [each["target-role"] for each in of_resources(file, "meta_attributes")] == [before, after]
+
+
+@pytest.mark.parametrize("use", ["pair", "named pair", "set"])
+@pytest.mark.parametrize(
+    ("line", "name", "before", "after"),
+    [
+        ("stop a", "target-role", "Started", "Stopped"),
+        ("start a", "target-role", "Stopped", "Started"),
+        ("set a --meta maintenance=true", "maintenance", "false", "true"),
+        ("set a --meta is-managed=false", "is-managed", "true", "false"),
+    ],
+)
+def test_an_order_for_the_resource_with_the_definition_spares_its_users(file, use, line, name, before, after):
+    write_resources(file, "meta_attributes", name, use, before)
+    ha(f"resource {line}")
+    assert [each[name] for each in of_resources(file, "meta_attributes")] == [after, before]
+
+
+def test_a_new_target_role_stays_out_of_a_set_that_others_use(file):
+    write_resources(file, "meta_attributes", "priority", "set")
+    file.write_text(file.read_text().replace(RULE, ""))
+    ha("resource stop a")
+    assert [each.get("target-role") for each in of_resources(file, "meta_attributes")] == ["Stopped", None]
+    ha("resource set a --meta priority=9")
+    assert [each["priority"] for each in of_resources(file, "meta_attributes")] == ["9", "9"]
+
+
+@pytest.mark.parametrize("use", ["pair", "set"])
+@pytest.mark.parametrize("names", ["a b", "b a"])
+def test_the_resource_with_the_definition_and_a_user_stop_together(file, use, names):
+    write_resources(file, "meta_attributes", "target-role", use, "Started")
+    ha(f"resource stop {names}")
+    assert [each["target-role"] for each in of_resources(file, "meta_attributes")] == ["Stopped", "Stopped"]
+    assert file.read_text().count('name="target-role"') == 2
+
+
+@pytest.mark.parametrize("name", ["target-role", "priority"])
+def test_a_restart_spares_the_users_of_a_set(file, name):
+    write_resources(file, "meta_attributes", name, "set", "Started")
+    file.write_text(file.read_text().replace(RULE, ""))
+    before = of_resources(file, "meta_attributes")
+    with restart._disabled(Editor(open_cib(Root.choose(), "test")), "a"):
+        assert of_resources(file, "meta_attributes") == [before[0] | {"target-role": "Stopped"}, before[1]]
+    assert of_resources(file, "meta_attributes") == before
 
 
 @pytest.mark.parametrize("use", ["pair", "set"])
