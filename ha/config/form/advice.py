@@ -139,7 +139,7 @@ def _advise_intervals(ops: Sequence[Draft], actions: Sequence[Action]) -> None:
 
 
 def _add_monitors(primitive: Primitive, ops: list[Draft], actions: Sequence[Action]) -> None:
-    """Append a monitor if there is none, and one for the promoted role if the only monitor has no role."""
+    """Append a monitor if there is none, and one for the role that a promotable resource's only one leaves out."""
     monitors = [op for op in ops if op.attributes["name"] == "monitor"]
     if not monitors and "monitor" not in primitive.inherited:
         monitors.append(op_draft(primitive.draft.place, {"name": "monitor", "interval": ""}))
@@ -148,8 +148,8 @@ def _add_monitors(primitive: Primitive, ops: list[Draft], actions: Sequence[Acti
     _advise_intervals(ops, actions)
     if len(monitors) != 1 or not _is_promotable(primitive) or "monitor" in primitive.inherited:
         return
-    if "role" not in monitors[0].attributes and not is_zero(monitors[0].attributes["interval"]):
-        ops.append(_promoted_monitor(monitors[0], [] if is_interval_given else actions))
+    if not is_zero(monitors[0].attributes["interval"]) and monitors[0].attributes.get("role") != "Stopped":
+        ops.append(_monitor_of_other_role(monitors[0], [] if is_interval_given else actions))
 
 
 def _is_promotable(primitive: Primitive) -> bool:
@@ -251,17 +251,20 @@ def _advised(actions: Sequence[Action], op: Draft) -> Action:
     return min(named, key=lambda action: (action.role in _PROMOTED) != is_promoted, default=Action(name))
 
 
-def _promoted_monitor(monitor: Draft, actions: Sequence[Action]) -> Draft:
-    """Return a monitor for the promoted role, which `monitor` does not cover. The two need different intervals."""
-    promoted = op_draft(monitor.place, {**monitor.attributes, "role": "Promoted"})
-    promoted.attributes.pop("id", None)
-    promoted.is_interval_advised = monitor.is_interval_advised
+def _monitor_of_other_role(monitor: Draft, actions: Sequence[Action]) -> Draft:
+    """Return a monitor for the role that `monitor` does not cover. The two need different intervals."""
+    role = "Unpromoted" if monitor.attributes.get("role") in _PROMOTED else "Promoted"
+    added = op_draft(monitor.place, {**monitor.attributes, "role": role})
+    added.attributes.pop("id", None)
+    if added.attributes.get("on-fail") == "demote" and role != "Promoted":
+        del added.attributes["on-fail"]
+    added.is_interval_advised = monitor.is_interval_advised
     for pair in (each for each in meta_pairs(monitor) if each.attributes.get("name") == tolerance.NAME):
         own = replace(pair, attributes={key: value for key, value in pair.attributes.items() if key != "id"})
-        promoted.children = [Draft("meta_attributes", pair.place, children=[own], id_words=("meta",))]
+        added.children = [Draft("meta_attributes", pair.place, children=[own], id_words=("meta",))]
     other_ms = interval_ms(monitor.attributes["interval"])
-    interval = _advised(actions, promoted).interval
+    interval = _advised(actions, added).interval
     if interval_ms(interval) in (0, other_ms):
         interval = f"{other_ms // 1000 + (-1 if other_ms >= 2000 else 1)}s"
-    promoted.attributes["interval"] = interval
-    return name_op(promoted)
+    added.attributes["interval"] = interval
+    return name_op(added)
