@@ -24,13 +24,16 @@ from ha.client.editing import failures, fence_guard, moves, references
 from ha.client.editing import restart as restarting
 from ha.client.editing.check_intervals import shorten_for_new_check
 from ha.client.editing.definitions import require_unused, with_added
-from ha.client.editing.editor import Editor
+from ha.client.editing.editor import Editor, with_members
 from ha.client.editing.given_values import Value, as_text, given
 from ha.client.editing.operation_elements import Operations
 from ha.client.editing.operations import change, sets_interval
 from ha.client.editing.values import META, PARAMETERS, Values, find_pair
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.outages.blocked import lasting_stops
+from ha.client.outages.model import Assessment
+from ha.client.plan.model import configured_name
 from ha.client.plan.outcome import Progress
 from ha.client.proposals import Goal, Proposal, Proposer, Result, commit, enumerate_names, proposes, read_cluster
 from ha.client.resource_list import statuses as statuses
@@ -397,11 +400,12 @@ def ban(
 
 @proposes
 def clear(root: Root, name: str, node: str | None = None) -> Proposal:
-    """Remove the moves and bans of a resource, or only those that concern `node`."""
+    """Remove the moves and bans of a resource and its members, or only those that concern `node`."""
     proposer = Proposer(root)
     editor = proposer.editor
     resource = editor.whole_resource(name)
-    for subject in dict.fromkeys((name, _subject(resource, name))):
+    members = (each.xml_id for each in with_members(resource.children))
+    for subject in dict.fromkeys((name, _subject(resource, name), *members)):
         for identity in moves.moves_and_bans(editor, subject, editor.node(node) if node else None):
             moves.delete(editor, identity)
     return proposer.propose()
@@ -454,14 +458,26 @@ def propose_restart(root: Root, name: str, node: str | None = None) -> Proposal:
         return proposer.propose()
 
 
+def assess_restart(root: Root, name: str, node: str | None = None) -> Assessment:
+    """Return the harm of a restart that stops a resource which is blocked on a standby, and so cannot start again."""
+    cluster = read_cluster(root)
+    if not cluster.strays:
+        return Assessment()
+    stops = (each for each in propose_restart(root, name, node).plan.steps if each.operation == "stop")
+    return Assessment(tuple(lasting_stops(cluster, {configured_name(each.resource) for each in stops})))
+
+
 def restart(
-    root: Root, name: str, node: str | None = None, *, wait: bool = True, timeout_s: float = changes.DEFAULT_TIMEOUT_S
-) -> None:
+    root: Root, name: str, node: str | None = None, *, wait: bool = True, timeout_s: float = changes.DEFAULT_TIMEOUT_S,
+    force: bool = False,
+) -> None:  # fmt: skip
     """Stop a resource and what depends on it, then start them again; with `node`, only a clone's instance there.
 
-    Without `wait`, only the stop is awaited. `timeout_s` applies to the stop and to the start.
+    Without `wait`, only the stop is awaited. `timeout_s` applies to the stop and to the start. Without `force`, it
+    fails with 107 if `assess_restart` finds harm.
     """
     require_running_cluster("a restart")
+    assess_restart(root, name, node).enforce(force)
     nothing = Proposer(root).propose().plan
     editor = Editor(open_cib(root, changes.author()))
     _configured(editor, name)

@@ -6,7 +6,7 @@ from __future__ import annotations
 import click
 
 from ha.cib.language.node_names import node_key
-from ha.cli.ha.changing import carry_out, deleted, show_plan, show_result, waiting, warn_of_idle_timeout
+from ha.cli.ha.changing import carry_out, deleted, heed, show_plan, show_result, waiting, warn_of_idle_timeout
 from ha.cli.ha.conventions import Mode, changed_values, changing_verb, examples, key_values, reading_verb
 from ha.cli.ha.resource_list import print_resources
 from ha.cli.render import terminal
@@ -202,10 +202,11 @@ def restart(name: str, node: str | None, mode: Mode, root: Root) -> None:
     """
     if mode.dry_run:
         show_plan(resources.propose_restart(root, name, node))
+        heed(resources.assess_restart(root, name, node), force=mode.force, dry_run=True)
         terminal.line("Then that change would be undone, and the stopped resources would start again.")
         return
     with unwound_by_signals(), terminal.progress(f"restarting {name}"):
-        resources.restart(root, name, node, wait=mode.wait, timeout_s=mode.timeout_s)
+        resources.restart(root, name, node, wait=mode.wait, timeout_s=mode.timeout_s, force=mode.force)
     terminal.line(f"restarted {name}" if mode.wait else f"stopped {name}; the cluster is starting it again")
 
 
@@ -259,7 +260,7 @@ def _until(name: str, lifetime: str | None) -> str:
 @_node
 @changing_verb
 def clear(name: str, node: str | None, mode: Mode, root: Root) -> None:
-    """Remove a resource's moves and bans.
+    """Remove the moves and bans of a resource and its members.
 
     With NODE, remove only those for that node. Unless it has a resource-stickiness, the resource may move back.
     """

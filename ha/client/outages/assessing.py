@@ -85,7 +85,7 @@ def _play(
     risks_services = (
         plan is None
         or starts is None
-        or screening.may_leave_down(plan)
+        or screening.may_leave_down(plan, before)
         or any((each.resource, each.node) in starts for each in failing)
     )
     risks_fencing = bool(absent) or screening.changes_fencing(before, after)

@@ -16,6 +16,7 @@ from ha.client.fence_state.prediction import Fencer
 from ha.client.fence_state.reported import fencing_of, fencing_status
 from ha.client.forecast.record import FailingStart
 from ha.client.forecast.settings import Settings, read_settings
+from ha.client.outages.blocked import hanging_stops
 from ha.client.outages.fenceability import lost_fencing
 from ha.client.outages.model import Harm
 from ha.client.outages.services import Change
@@ -66,8 +67,9 @@ class Stage:
 
     def harm_to_services(self, failing: Sequence[FailingStart]) -> list[Harm]:
         """Return the harm to services and healthy nodes. Failing starts count only if a new drill confirms them."""
+        hanging = hanging_stops(self._wanted, self._absent) if self._absent else []
         if self._settings.votes.keys() <= set(map(node_key, self._absent)):
-            return []  # the whole cluster is to stop
+            return hanging  # the whole cluster is to stop
         change = Change(self._present, self._wanted, self._settings, self._absent, failing)
         harms = change.harms()
         if harms and change.failed_starts:
@@ -75,7 +77,7 @@ class Stage:
             change = Change(self._present, self._wanted, self._settings, self._absent, confirmed)
             harms = change.harms()
         self.failing = change.failed_starts
-        return harms
+        return [*hanging, *harms]
 
     def _confirmed(self, failing: Sequence[FailingStart], names: Collection[str]) -> list[FailingStart]:
         """Drill the resources again, and return the starts that still fail, with their present warnings."""

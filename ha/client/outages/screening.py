@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from ha.stonith.model.configuration import Configuration
 
 _PRIMITIVES = "configuration/resources//primitive"
+_HISTORIES = "status/node_state/lrm/lrm_resources/lrm_resource"
 
 
 def is_prediction_current(plan: Plan, before: Element, after: Element) -> bool:
@@ -23,8 +24,11 @@ def is_prediction_current(plan: Plan, before: Element, after: Element) -> bool:
     return plan.configuration in ("", configuration_digest(before)) and plan.status == status_digest(after)
 
 
-def may_leave_down(plan: Plan) -> bool:
-    """Return False if the plan fences nobody, and all that it stops comes back or was asked to stop."""
+def may_leave_down(plan: Plan, before: Element) -> bool:
+    """Return False if the plan fences nobody, and all that it stops comes back or was asked to stop.
+
+    The forecast's placements include blocked copies, so they prove nothing about a resource with a failure.
+    """
     interruptions = plan.interruptions
     if not interruptions:
         return False
@@ -32,8 +36,13 @@ def may_leave_down(plan: Plan) -> bool:
         return True
     end = plan.forecast.end
     names = {configured_name(step.resource) for step in interruptions} - {each.name for each in plan.deletions}
-    is_any_down = any(name not in end.placements or name in end.unpromoted for name in names)
+    failed = {configured_name(each.get("id", "")) for each in before.iterfind(_HISTORIES) if _has_failure(each)}
+    is_any_down = any(name not in end.placements or name in end.unpromoted or name in failed for name in names)
     return is_any_down and not _only_disables(plan.patch)
+
+
+def _has_failure(history: Element) -> bool:
+    return any("_last_failure_" in each.get("id", "") for each in history.iterchildren("lrm_rsc_op"))
 
 
 def _only_disables(patch: str) -> bool:

@@ -14,6 +14,7 @@ from ha.client import changes, configuration, resources
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.fencing import by_hand, requests
+from ha.client.outages.model import Assessment
 from ha.client.proposals import Goal, Proposal, Proposer, enumerate_names
 from ha.config.form.tree import Form
 from ha.mgmtd.jobs.model import Operation
@@ -30,6 +31,8 @@ class Intent(NamedTuple):
     act: Callable[[], object] | None = None
     """Makes the change, if that is not a write of the proposal's plan."""
     awaits_stop: bool = False
+    assessment: Assessment = Assessment()
+    """The harm that `act` would do."""
 
 
 def propose(root: Root, subject: Operation | Form, *, for_writing: bool) -> Intent:
@@ -54,7 +57,10 @@ def restart(root: Root, name: str, node: str | None) -> Intent:
     proposal = replace(resources.propose_restart(root, name, node), goals=(Goal("running", name),))
     proposal = replace(proposal, plan=replace(proposal.plan, forecast=None))
     note = "Then this change is undone, and the stopped resources start again."
-    return Intent(proposal, (note,), lambda: resources.restart(root, name, node, wait=False), awaits_stop=True)
+    return Intent(
+        proposal, (note,), lambda: resources.restart(root, name, node, wait=False, force=True), awaits_stop=True,
+        assessment=resources.assess_restart(root, name, node),
+    )  # fmt: skip
 
 
 def cleanup(root: Root, name: str, node: str | None) -> Intent:

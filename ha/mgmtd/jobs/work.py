@@ -204,10 +204,10 @@ class Work:
     def _shown(self, intent: Intent) -> Change:
         """Assess the plan, and return it for the caller. A route needs the same role to plan as to write.
 
-        A restart, a cleanup and a fencing are not assessed: their plan is never written, and their effect is asked for.
+        A restart, a cleanup and a fencing bring their own assessment, because their plan is never written.
         """
         plan = intent.proposal.plan
-        found = Assessment() if intent.act else assess(self._root, plan, transient=intent.proposal.transient)
+        found = intent.assessment if intent.act else assess(self._root, plan, transient=intent.proposal.transient)
         return Change(
             changed=not intent.proposal.is_empty, revision=plan.revision, steps=plan.steps, rests=plan.rests,
             differences=tuple(map(self._masked_difference, plan.differences)),

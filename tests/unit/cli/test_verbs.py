@@ -105,6 +105,14 @@ def test_start_undoes_stop_and_clear_undoes_moves(file):
     assert not found(file, "//constraints/*")
 
 
+def test_clear_of_a_group_includes_its_members(file):
+    for line in ("create m Dummy --group web", "ban m n1", "ban m n2", "ban a n1", "clear web n1"):
+        ha(f"resource {line}")
+    assert found(file, "//constraints/*/@id") == ["cli-ban-m-on-n2", "cli-ban-a-on-n1"]
+    ha("resource clear web")
+    assert found(file, "//constraints/*/@id") == ["cli-ban-a-on-n1"]
+
+
 def test_lists_are_json(file):
     ha("constraint location a n1 --score -5")
     listed = json.loads(ha("resource list --output-as json"))["resources"]
