@@ -17,6 +17,7 @@ from ha.cib.language import checks, preflight
 from ha.cib.language.element import Element as Node
 from ha.cib.language.parse import parse
 from ha.cib.language.required_links import State, link_in_words
+from ha.cib.language.values import exact_milliseconds
 from ha.cib.model.sections import configuration_of
 from ha.client import changes, temporary_moves
 from ha.client.constraints import Constraint, configured
@@ -298,7 +299,11 @@ def move(root: Root, name: str, node: str | None = None, *, lifetime: str | None
         return replace(proposal, warnings=(*proposal.warnings, warning))
     superseded = moves.moves_to(editor.reload(), _subject(resource, name), source) if source else []
     after = parse(editor.cib.read())
-    return replace(proposal, move=temporary_moves.describe(proposer.before, after, name, source, target, superseded))
+    temporary = temporary_moves.describe(proposer.before, after, name, source, target, superseded)
+    if temporary is None:
+        warning = "an earlier move has the same constraint, so that stays"
+        return replace(proposal, warnings=(*proposal.warnings, warning))
+    return replace(proposal, move=temporary)
 
 
 def _node_to_leave(resource: Resource, name: str) -> str:
@@ -436,6 +441,8 @@ def _subject(resource: Resource, name: str) -> str:
 
 def _end(lifetime: str | None) -> str | None:
     with ClientError.wrapping(DurationError, Exit.USAGE, f"invalid duration {lifetime!r}: "):
+        if lifetime is not None and exact_milliseconds(lifetime, allow_days=True) == 0:
+            raise DurationError("the constraint would end at once")
         return None if lifetime is None else moves.end_of_lifetime(lifetime)
 
 

@@ -296,9 +296,7 @@ def cleanup(name: str | None, node: str | None, mode: Mode, root: Root) -> None:
 
 @click.command(epilog=examples("ha resource delete nginx", "ha resource delete web --dry-run"))
 @_names
-@click.option(
-    "--abandon", is_flag=True, help="For a resource that is blocked after --stopped or a trial: do not stop it."
-)
+@click.option("--abandon", is_flag=True, help="For a blocked resource of which nothing runs: do not stop it.")
 @changing_verb
 def delete(names: tuple[str, ...], abandon: bool, mode: Mode, root: Root) -> None:
     """Stop resources and delete them.

@@ -132,6 +132,8 @@ class Change:
         nodes = [node for node in self._present.nodes if node.name in reason.subjects]
         if reason.code == "node-standby":
             return all(node.standby for node in nodes)
+        if not (_constraint_ids(self._wanted) - _constraint_ids(self._present)).isdisjoint(reason.subjects):
+            return False
         is_elsewhere = bool(nodes) and not any(node.name in outcome.before for node in nodes)
         return bool(reason.remedy) and is_elsewhere
 
@@ -175,6 +177,10 @@ class Change:
 
 def _root_of(cluster: Cluster) -> Element:
     return cluster.document.root
+
+
+def _constraint_ids(cluster: Cluster) -> set[str | None]:
+    return {each.get("id") for each in _root_of(cluster).iterfind("configuration/constraints/*")}
 
 
 def _attributes_to_come(end: Converged) -> set[str]:

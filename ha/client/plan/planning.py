@@ -205,5 +205,6 @@ def _require_stops(running: dict[str, list[str]], steps: Iterable[Step]) -> None
                 Exit.UNSAFE,
                 f"cannot delete {name}: it runs on {', '.join(nodes)} and the cluster cannot stop it, because it is "
                 "unmanaged, in maintenance or blocked. ",
-                f"To delete it without a stop, see docs/resources.md. For details, run: ha explain {name}",
+                f"For details, run: ha explain {name}\n"
+                f"If it is blocked, and you are sure that nothing of it runs: ha resource delete {name} --abandon",
             )

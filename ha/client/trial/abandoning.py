@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Makes the cluster forget a blocked resource that has a fence guard, so that it can be deleted.
+"""Makes the cluster forget a resource that is blocked by a failure, so that it can be deleted.
 
-If an agent fails every probe and every stop, a cleanup only blocks the resource again. Deleting the resource would
-remove its guard, and the nodes would be fenced. So probes are turned off first.
+If an agent fails every probe and every stop, a cleanup only blocks the resource again. The cluster cannot stop it for
+a deletion, and without its fence guard, if it has one, the nodes would be fenced. So probes are turned off first.
 """
 
 from __future__ import annotations
@@ -19,6 +19,7 @@ from ha.client.exit_codes import Exit
 from ha.client.proposals import Proposal, Proposer, commit, proposes
 from ha.client.source.workers import require_running_cluster
 from ha.pe import view
+from ha.pe.model.cluster import Resource
 from ha.root import Root
 
 
@@ -27,14 +28,15 @@ def propose(root: Root, names: Sequence[str]) -> Proposal:
     """Return the change that bans the resources from all nodes, without probes. Raises ClientError."""
     proposer = Proposer(root)
     configuration, guarded = copy.deepcopy(configuration_of(proposer.before)), fence_guard.guarded_ids(proposer.before)
+    blocked = {each.xml_id for each in view.primitives(proposer.editor.cluster.resources) if _is_blocked(each)}
     (constraints,) = configuration.findall("constraints")
     for name in dict.fromkeys(names):
         resource = proposer.editor.whole_resource(name)
         placed = resource.outermost if resource.outermost.is_clone else resource
         for part in view.primitives([placed]):
-            if part.xml_id not in guarded or (part.active and not part.blocked):
-                text = f"{part.xml_id} is not blocked after --stopped or a trial"
-                remedy = f"clean up any failed stop of it, then run: ha resource delete {name}"
+            if part.xml_id not in guarded | blocked or (part.active and not _is_blocked(part)):
+                text = f"{part.xml_id} is not blocked by a failure, or it still runs on another node"
+                remedy = f"first stop it, or delete it as usual: ha resource delete {name}"
                 raise ClientError(Exit.UNSAFE, text, remedy)
         identity = proposer.editor.unused_id(name, "abandoned")
         ban = etree.SubElement(
@@ -43,6 +45,10 @@ def propose(root: Root, names: Sequence[str]) -> Proposal:
         rule = etree.SubElement(ban, "rule", id=f"{identity}-rule", score="-INFINITY")
         etree.SubElement(rule, "expression", id=f"{identity}-all", attribute="#uname", operation="defined")
     return proposer.propose(configuration=configuration)
+
+
+def _is_blocked(part: Resource) -> bool:
+    return part.blocked and part.failed
 
 
 def abandon(root: Root, names: Sequence[str], *, timeout_s: float) -> None:

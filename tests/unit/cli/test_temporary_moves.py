@@ -100,6 +100,11 @@ def test_a_pin_has_no_lifetime(start):
     assert "both" in ha("resource move web n2 --pin --for 1h", 64)
 
 
+def test_a_lifetime_is_longer_than_nothing(start):
+    start()
+    assert "would end at once" in ha("resource move web n2 --for 0s", 64)
+
+
 def test_a_failed_move_restores_the_pin_and_the_ban_that_it_replaced(start):
     node = start()
     ha("resource move web n3 --pin")
@@ -123,7 +128,8 @@ def test_a_move_ends_an_earlier_pin_but_no_ban_of_another_node(start, line):
 def test_a_move_to_the_pinned_node_keeps_the_pin(start):
     node = start()
     ha("resource move web n2 --pin")
-    assert "until: ha resource clear web" in ha("resource move web n2")
+    output = ha("resource move web n2")
+    assert "until: ha resource clear web" in output and "an earlier move has the same constraint" in output
     assert placed_by_hand(node) == {"cli-prefer-web": "n2"}
 
 

@@ -9,6 +9,7 @@ from ha.client.fencing import devices
 from ha.client.outages import playing
 from ha.client.outages.assessing import assess
 from ha.client.outages.model import Assessment
+from ha.lib.masking import mask
 from ha.pe.simulate.edited_cib import EditedCib, Result
 from tests.unit.forecast.clusters import PAIR, REPLICATED
 from tests.unit.rehearsal.test_rehearsal import DUMMY, ONLY_ON_N1, power
@@ -56,6 +57,19 @@ def test_the_standby_of_the_last_node_names_the_service_the_cause_and_the_remedy
 def test_a_service_must_keep_a_node(start, verb):
     node = start(constraints=ONLY_ON_N1)
     assert harms(node, verb(node.root)) == [("service-down", "web")]
+
+
+def test_a_remedy_names_no_constraint_that_is_not_written(start):
+    node = start()
+    bans = (f'<rsc_location id="no-{name}" rsc="web" node="{name}" score="-INFINITY"/>' for name in ("n1", "n2", "n3"))
+    (harm,) = assess(node.root, with_xml(node, "constraints", *bans).plan).harms
+    assert "no-n2" in harm.text and "no-n2" not in harm.remedy
+
+
+def test_the_remedy_for_lost_fencing_looks_like_no_secret(start):
+    node = start()
+    (harm,) = assess(node.root, resources.stop(node.root, ["power"]).plan).harms
+    assert mask(harm.remedy) == harm.remedy
 
 
 def test_an_option_may_leave_a_service_down(start):

@@ -8,9 +8,11 @@ from ha.cib.language.history import RESULT, SPARES_NODE
 from ha.cli.ha import cluster_stop
 from ha.client import nodes, resources
 from ha.client.check_trial import CheckReport
+from ha.client.errors import ClientError
 from ha.client.outages import assessing
 from ha.client.outages.model import OutageRefused
 from ha.client.proposals import Result as Outcome
+from ha.client.trial import abandoning
 from ha.mgmtd.jobs import proposing
 from ha.pe.simulate.edited_cib import Result
 from tests.unit.outages.test_assessing import TWO, harms
@@ -52,6 +54,11 @@ def test_a_restart_must_not_stop_it_either(start, name):
         resources.restart(node.root, name)
     assert ([each.subjects for each in refused.value.harms], node.configuration) == ([("web",)], before)
     assert proposing.restart(node.root, name, None).assessment.harms == refused.value.harms
+
+
+def test_nor_may_it_be_abandoned(start):
+    with pytest.raises(ClientError, match="still runs"):
+        abandoning.propose(start(prepare=blocked_on("n3")).root, ["web"])
 
 
 def test_another_resource_may_restart(start):

@@ -30,7 +30,22 @@ def test_an_abandoned_resource_is_deleted_without_a_call_of_any_agent(short_path
         assert node.calls == [] and 'id="x' not in node.configuration and "abandoned" not in node.configuration
 
 
-def test_a_resource_without_a_guard_cannot_be_abandoned(cluster):
+def test_so_is_a_blocked_resource_without_a_guard(short_path):
+    stop = '<operations><op id="x-stop" name="stop" interval="0" on-fail="block"/>'
+    with running_cluster(short_path, primitive("x", monitor_s=0).replace("<operations>", stop)) as cluster:
+        node = cluster.node
+        node.settle()
+        node.exit_codes.update({"stop x": 1, "probe x": 1})
+        assert commit(node.root, resources.stop(node.root, ["x"])).failures
+        with pytest.raises(ClientError, match="ha resource delete x --abandon"):
+            resources.delete(node.root, ["x"])
+        node.forget_calls()
+        abandoning.abandon(node.root, ["x"], timeout_s=60)
+        commit(node.root, resources.delete(node.root, ["x"]))
+        assert node.calls == [] and 'id="x' not in node.configuration
+
+
+def test_a_resource_that_is_not_blocked_cannot_be_abandoned(cluster):
     with pytest.raises(ClientError, match="x is not blocked") as refusal:
         abandoning.abandon(cluster.node.root, ["x"], timeout_s=60)
     assert refusal.value.code == Exit.UNSAFE and cluster.is_as_before
