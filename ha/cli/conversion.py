@@ -27,7 +27,7 @@ RESOURCE_D = "/etc/ha.d/resource.d"
 
 
 def below_root(path: str) -> Callable[[], str]:
-    """Return the default for an option that names one of the node's files. It heeds HA_ROOT."""
+    """Return the default for an option that names one of the node's files. It honours HA_ROOT."""
 
     def default() -> str:
         try:

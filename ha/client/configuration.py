@@ -153,9 +153,14 @@ def merge_form(
         of_marks += [] if is_initial or offline else keep_marks(configuration_of(cib), merged.configuration)
         before, addresses = cib.find("configuration"), node_addresses(root)
         findings = validate(
-            merged.configuration, catalog, before, nodes=nodes, offline=offline, node_addresses=addresses,
+            merged.configuration,
+            catalog,
+            before,
+            nodes=nodes,
+            offline=offline,
+            node_addresses=addresses,
             dlm_fault=lambda: dlm.fence_fault(root),
-        )  # fmt: skip
+        )
     if is_initial and all(name in form.sections for name in EXPORTED_SECTIONS):
         findings = [msgspec.structs.replace(each, severity="warning") for each in findings]
     if form.is_remote and not for_writing:

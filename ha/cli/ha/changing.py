@@ -62,34 +62,48 @@ def carry_out(
 
     with waiting() as on_progress:
         result = commit(
-            root, proposal, wait=mode.wait, timeout_s=mode.timeout_s, on_progress=on_progress, action=report_written,
-            force=mode.force, assessed=None if is_asking else assessment,  # the cluster may change during a question
-        )  # fmt: skip
+            root,
+            proposal,
+            wait=mode.wait,
+            timeout_s=mode.timeout_s,
+            on_progress=on_progress,
+            action=report_written,
+            force=mode.force,
+            assessed=None if is_asking else assessment,  # the cluster may change during a question
+        )
     if result.plan is not None:
         record_plan(result.plan, proposal.transient)
     show_result(result, has_waited=mode.wait)
 
 
 def assessed(
-    root: Root, plan: Plan | None, *, transient: Sequence[TransientValue] = (), absent: Collection[str] = (),
+    root: Root,
+    plan: Plan | None,
+    *,
+    transient: Sequence[TransientValue] = (),
+    absent: Collection[str] = (),
     will_write: bool = False,
-) -> Assessment:  # fmt: skip
-    """Assess a change, and show on a terminal that this is under way."""
+) -> Assessment:
+    """Assess a change, with a progress indicator on a terminal."""
     with terminal.progress("trying checks" if plan is not None and plan.checks else "checking the change"):
         return assess(root, plan, transient=transient, absent=absent, will_write=will_write)
 
 
 def check_outage(
-    root: Root, mode: Mode, plan: Plan | None = None, *, transient: Sequence[TransientValue] = (),
+    root: Root,
+    mode: Mode,
+    plan: Plan | None = None,
+    *,
+    transient: Sequence[TransientValue] = (),
     absent: Collection[str] = (),
-) -> Assessment:  # fmt: skip
+) -> Assessment:
     """Assess a change and print the warnings. Raises OutageRefused, unless it is forced or this is a dry run."""
     assessment = assessed(root, plan, transient=transient, absent=absent, will_write=not mode.dry_run)
-    heed(assessment, force=mode.force, dry_run=mode.dry_run)
+    show_or_refuse(assessment, force=mode.force, dry_run=mode.dry_run)
     return assessment
 
 
-def heed(assessment: Assessment, *, force: bool, dry_run: bool) -> None:
+def show_or_refuse(assessment: Assessment, *, force: bool, dry_run: bool) -> None:
     """Print an assessment. Raises OutageRefused if it has harms, unless the change is forced or this is a dry run."""
     terminal.warn(*assessment.warnings)
     if assessment.failed_checks:

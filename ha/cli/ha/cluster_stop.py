@@ -6,7 +6,7 @@ from __future__ import annotations
 import click
 
 from ha.admin import lifecycle, stopping_all
-from ha.cli.ha.changing import check_outage, heed, show_actions, show_result, waiting
+from ha.cli.ha.changing import check_outage, show_actions, show_or_refuse, show_result, waiting
 from ha.cli.ha.conventions import Mode, change_options, examples, root_option
 from ha.cli.ha.lifecycle import machines_of
 from ha.cli.render import terminal
@@ -72,7 +72,7 @@ def _check(root: Root, mode: Mode, everywhere: bool) -> tuple[Harm, ...]:
     if not everywhere:
         return check_outage(root, mode, absent=[root.node_name()]).harms
     assessment = Assessment(tuple(hanging_stops(read_cluster(root))))
-    heed(assessment, force=mode.force, dry_run=mode.dry_run)
+    show_or_refuse(assessment, force=mode.force, dry_run=mode.dry_run)
     return assessment.harms
 
 

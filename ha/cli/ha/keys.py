@@ -17,7 +17,7 @@ from ha.admin.rotation.corosync_steps import CorosyncRotation
 from ha.admin.rotation.node import Node
 from ha.admin.rotation.steps import Rotation
 from ha.admin.setup.keys import GENERATED, HEADER, new_keys
-from ha.cli.ha.changing import heed
+from ha.cli.ha.changing import show_or_refuse
 from ha.cli.ha.conventions import Verbs, examples, force_option, output_option, root_option, warn_if_given
 from ha.cli.ha.node_shell import open_shell
 from ha.cli.ha.remote_node import show_new_key
@@ -189,7 +189,7 @@ def use(number: int, dry_run: bool, force: bool, root: Root) -> None:
     The command refuses while a running node lacks the key.
     """
     if key_file.use(root, number, dry_run=True) != number:
-        heed(key_harms.assess_use(root, number), force=force, dry_run=dry_run)
+        show_or_refuse(key_harms.assess_use(root, number), force=force, dry_run=dry_run)
     former = key_file.use(root, number, dry_run=dry_run)
     if former == number:
         terminal.line(f"key {number} signs already: nothing was changed")
@@ -212,6 +212,6 @@ def remove(number: int, dry_run: bool, force: bool, root: Root) -> None:
     The command refuses while a running node still signs with the key.
     """
     key_file.remove(root, number, dry_run=True)
-    heed(key_harms.assess_removal(root, number), force=force, dry_run=dry_run)
+    show_or_refuse(key_harms.assess_removal(root, number), force=force, dry_run=dry_run)
     key_file.remove(root, number, dry_run=dry_run)
     terminal.line(f"key {number} would be refused" if dry_run else f"key {number} is refused from now on")

@@ -6,7 +6,7 @@ from __future__ import annotations
 import click
 
 from ha.cib.language.node_names import node_key
-from ha.cli.ha.changing import carry_out, deleted, heed, show_plan, show_result, waiting, warn_of_idle_timeout
+from ha.cli.ha.changing import carry_out, deleted, show_or_refuse, show_plan, show_result, waiting, warn_of_idle_timeout
 from ha.cli.ha.conventions import Mode, changed_values, changing_verb, examples, key_values, reading_verb
 from ha.cli.ha.resource_list import print_resources
 from ha.cli.render import terminal
@@ -202,7 +202,7 @@ def restart(name: str, node: str | None, mode: Mode, root: Root) -> None:
     """
     if mode.dry_run:
         show_plan(resources.propose_restart(root, name, node))
-        heed(resources.assess_restart(root, name, node), force=mode.force, dry_run=True)
+        show_or_refuse(resources.assess_restart(root, name, node), force=mode.force, dry_run=True)
         terminal.line("Then that change would be undone, and the stopped resources would start again.")
         return
     with unwound_by_signals(), terminal.progress(f"restarting {name}"):

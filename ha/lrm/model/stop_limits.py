@@ -2,7 +2,7 @@
 """How the timeout of a unit's stop relates to systemd's own limit, TimeoutStopSec.
 
 Problem. A stop that times out gets its node fenced, although systemd could have killed the service. systemd grants its
-limit anew to each ExecStop, to SIGTERM and to each ExecStopPost, so even a timeout above the limit can be too short.
+limit again to each ExecStop, to SIGTERM and to each ExecStopPost, so even a timeout above the limit can be too short.
 
 Rule. The advised timeout is the limit and a margin. If a stop has not ended shortly before its timeout, whatever that
 is, a drop-in lowers the limit so far that all remaining phases fit into the rest. Until then the unit keeps its own
