@@ -192,6 +192,9 @@ class DeviceOperation(Message, frozen=True, kw_only=True):
     start and migrate_from call the agent's monitor action, and mark the device as started on this node. stop removes
     the mark. monitor calls the agent if the device is started, and otherwise returns "not running" (7). migrate_to
     changes nothing. The answer is DeviceOperationDone, and the request may be repeated with the same `request_id`.
+
+    validate-all tests the device with these parameters. It returns 1 if the device does not answer, and 6 if it
+    answers, but could not fence one of its targets.
     """
 
     request_id: str

@@ -12,7 +12,7 @@ from ha.lrm.core.resources import Resources
 from ha.lrm.core.slots import Slots
 from ha.lrm.model.admission import check_limits, check_view
 from ha.lrm.model.peers import CRMD
-from ha.lrm.model.queue import KEEPS_RECURRING, OVERTAKEN, STOPS, WITHDRAWN, ResourceQueue
+from ha.lrm.model.queue import KEEPS_RECURRING, OVERTAKEN, STATELESS_OPERATIONS, STOPS, WITHDRAWN, ResourceQueue
 from ha.lrm.model.results import describe, refused_result
 from ha.lrm.msg import (
     RunOperation,
@@ -68,7 +68,8 @@ class Requests:
 
     def _accept(self, request: RunOperation) -> None:
         queue = self._resources.queue_for(request.resource)
-        queue.resource = request.resource
+        if request.operation not in STATELESS_OPERATIONS:  # a validation may name an agent that is never configured
+            queue.resource = request.resource
         call_id = self._resources.new_call_id(queue)
         if request.interval_ms > 0:
             self._recurring.schedule(queue, request, call_id)

@@ -37,7 +37,8 @@ The node that receives a request is its coordinator. The node that calls a fence
     power_questions   asks the devices of a silent node whether it is off
     absent_peer       fences the peer of a node that has started alone, if its devices report it as off
     readiness         the findings of `ha fencing status`
-    device_resources  start, stop and monitor of fence devices, for lrmd
+    device_test_run   the agent calls of one such test
+    device_resources  start, stop, monitor and validation of fence devices, for lrmd
     started_devices   the nodes on which each device is started
     device_queries    the questions of stonith_admin that need an agent
     client_requests   the requests of command-line tools

@@ -15,7 +15,7 @@ from ha.ccm.msg import View
 from ha.lib.machine import Outbox
 from ha.stonith.core.cluster import CRMD
 from ha.stonith.core.coordinator import Coordinator
-from ha.stonith.core.device_tests import CALL_TIMEOUT_MS
+from ha.stonith.core.device_test_run import CALL_TIMEOUT_MS
 from ha.stonith.core.executor import Executor, Task
 from ha.stonith.core.power_questions import PowerQuestions, read_answer
 from ha.stonith.model.device import Device

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Starts, stops and monitors fence devices for lrmd, which treats them as resources.
+"""Starts, stops, monitors and validates fence devices for lrmd, which treats them as resources.
 
 Starting a device on a node makes that node monitor it, and be the first to use it. Every node that the device's
 location constraints allow may use it for fencing.
@@ -10,12 +10,15 @@ reports that loss until it ends. A call could hang for good, and a failed start 
 
 from __future__ import annotations
 
-from ha.cib.language.history import GENERIC_ERROR, NOT_INSTALLED, NOT_RUNNING, OK, UNIMPLEMENTED
+from ha.cib.language.history import GENERIC_ERROR, NOT_CONFIGURED, NOT_INSTALLED, NOT_RUNNING, OK, UNIMPLEMENTED
 from ha.lib.machine import Local, Outbox
+from ha.stonith.core.cluster import Cluster
+from ha.stonith.core.device_test_run import DeviceTestRun
 from ha.stonith.core.executor import Executor, Priority, Task
 from ha.stonith.core.registry import Registry
 from ha.stonith.core.started_devices import StartedDevices
 from ha.stonith.model.device import FENCE_WATCHDOG, Device
+from ha.stonith.model.device_test import describe_failure
 from ha.stonith.model.execution import FenceAgentResult
 from ha.stonith.msg import DeviceOperation, DeviceOperationDone
 
@@ -24,10 +27,11 @@ LRMD = Local("lrmd")
 
 class DeviceResources:
     def __init__(
-        self, outbox: Outbox, node: str, executor: Executor, registry: Registry, started: StartedDevices
+        self, outbox: Outbox, cluster: Cluster, executor: Executor, registry: Registry, started: StartedDevices
     ) -> None:
         self._outbox = outbox
-        self._node = node
+        self._cluster = cluster
+        self._node = cluster.node
         self._executor = executor
         self._registry = registry
         self._started = started
@@ -49,6 +53,8 @@ class DeviceResources:
                     self._answer(message, NOT_RUNNING)
                     return
                 self._monitor(message, register=False)
+            case "validate-all" if message.agent != FENCE_WATCHDOG:
+                self._validate(message)
             case _:
                 reason = f"fence devices do not support the operation {message.operation!r}"
                 self._answer(message, UNIMPLEMENTED, reason=reason)
@@ -86,6 +92,21 @@ class DeviceResources:
             skip_reason=lambda: "sbd has lost the disks" if has_lost_disks() else "",
         )  # fmt: skip
         self._executor.submit(task)
+
+    def _validate(self, message: DeviceOperation) -> None:
+        """Test the device with the message's parameters, and keep no result. See DeviceOperation for the exit codes."""
+
+        def on_end(test: DeviceTestRun) -> None:
+            failure = next((check for check in test.checks if not check.ok), None)
+            if failure is None:
+                self._answer(message, OK)
+            else:
+                rc = GENERIC_ERROR if failure.action == "monitor" else NOT_CONFIGURED
+                self._answer(message, rc, reason=describe_failure(failure))
+
+        device = Device(message.device, message.agent, message.parameters)
+        test = DeviceTestRun(self._outbox, self._cluster, self._registry, self._executor, device, on_end)
+        test.begin_within(message.timeout_ms)
 
     def _check_watchdog_option(self, message: DeviceOperation, *, register: bool) -> None:
         """Answer a start or monitor of fence_watchdog, which succeeds if stonith-watchdog-timeout is set.

@@ -1,46 +1,31 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Fence device tests: each node regularly checks every device that it may use, so that faults show before a failover.
 
-    due ──► monitor ──► list ──► status of each target ──► report to all nodes
-               └── fails ──► report at once; further calls would only wait for the same dead device
+The first test runs a minute after a device was added or changed, and later ones every `fencing-drill-interval`. The
+nodes take turns, because many devices accept few sessions. A device with detect-power-off is tested within seconds if
+no test has found one of its members on yet, and so is any device whose last test failed for a node that joins, or that
+has fenced since. The test of an sbd device is repeated when its lost disks are back.
 
-For an sbd device, the disks' msgwait is read after the monitor, and compared with the fencing timeout. While sbd has
-lost the disks, the test fails without a call, which could hang for good. It is repeated when they are back.
-
-The three calls are read-only. They wait in the device's queue like a monitor, and fencing goes first. The first test
-runs a minute after a device was added or changed, and later ones every `fencing-drill-interval`. The nodes take turns,
-because many devices accept few sessions. A device with detect-power-off is tested within seconds if no test has found
-one of its members on yet, and so is any device whose last test failed for a node that joins, or that has fenced
-since. Commands, options and messages call a test a "drill".
+`device_test_run` makes the calls. Commands, options and messages call a test a "drill".
 """
 
 from __future__ import annotations
 
 from typing import Literal
 
-from msgspec import Struct
-from msgspec.structs import replace
-
-from ha.lib.machine import Execute, Instant, Outbox, Persist
+from ha.lib.machine import Instant, Outbox, Persist
 from ha.stonith.core.cluster import EVERY_STONITHD, Cluster
-from ha.stonith.core.executor import Executor, Task
+from ha.stonith.core.device_test_run import DeviceTestRun
+from ha.stonith.core.executor import Executor
 from ha.stonith.core.registry import Registry
-from ha.stonith.model.device import Device, parse_host_list
+from ha.stonith.model.device import Device
 from ha.stonith.model.device_test import (
     definition,
-    judge_call,
-    judge_list,
-    judge_status,
-    lacks_outlet,
-    mapping_remedy,
-    reports_off,
-    takes_outlet,
+    describe_failure,
 )
-from ha.stonith.model.execution import FenceAgentResult
 from ha.stonith.model.records import DRILLS, Drills, RecordError, decode, encode
-from ha.stonith.model.sbd import disks_of, sbd_devices, uses_sbd
-from ha.stonith.model.sbd_timeout import ReadSbdMsgwait, short_timeouts
-from ha.stonith.msg import DeviceDrill, DrillCheck, DrillReport, FenceEvent
+from ha.stonith.model.sbd import sbd_devices
+from ha.stonith.msg import DeviceDrill, DrillReport, FenceEvent
 
 FIRST_TEST_DELAY_MS = 60_000
 """The wait between configuring a device and its first test, in which the cluster can settle."""
@@ -50,34 +35,10 @@ RETEST_DELAY_MS = 10_000
 """The wait after a device has fenced despite a failed test, in which it can finish further fencings."""
 STAGGER_MS = 5_000
 """The gap between the first tests of two nodes."""
-CALL_TIMEOUT_MS, MAX_CALL_TIMEOUT_MS = 20_000, 60_000
-"""An agent call gets stonith-timeout within these limits, unless the device sets pcmk_*_timeout.
-
-`ha fencing drill` must be able to wait for the result of a dead device.
-"""
 MAX_RESULTS = 10_000
 """The number of test results that are kept, for all nodes and devices together."""
 MAX_REQUESTS = 1_000
 """The number of answered test requests that are remembered, and of requests that may wait for one test."""
-MAX_TARGETS = 256
-"""The number of targets whose status one test reads. Cluster nodes come first, and ha.cf allows no more of them."""
-
-
-class RunningTest(Struct, eq=False):
-    """One test of one device that is in progress on this node."""
-
-    device: Device
-    began: Instant
-    targets: list[str]
-    """The nodes that the device may be able to fence."""
-    request_ids: list[str] = []
-    """The ids of the operators' requests that this test will answer."""
-    checks: list[DrillCheck] = []
-    to_ask: list[str] = []
-    """The targets whose status has not been read yet."""
-    seen_on: set[str] = set()
-    doubts: dict[str, DrillCheck] = {}
-    """The failed checks of the list that a good status overrules, by target. "" is the call itself."""
 
 
 class DeviceTests:
@@ -93,7 +54,9 @@ class DeviceTests:
         """The latest result for each (device, node)."""
         self.answered: list[tuple[str, str, str]] = []
         """The (request id, device, node) of each requested test that has finished."""
-        self._running: dict[str, RunningTest] = {}
+        self._running: dict[str, DeviceTestRun] = {}
+        self._request_ids: dict[str, list[str]] = {}
+        """For each running test, by device: the ids of the operators' requests that it will answer."""
         self._held: list[tuple[str, str]] = []
         """The (device, request id) of each test that waits for its agent's metadata."""
         self._due: dict[str, Instant] = {}
@@ -104,7 +67,6 @@ class DeviceTests:
         self._awaiting_disks: set[str] = set()
         """The devices to test as soon as this node's sbd reads their disks. Any other kind is ignored."""
         self._interval_ms = 0
-        self._serial = 0
 
     def restore(self, data: bytes | None) -> None:
         """Load the results that an earlier stonithd saved."""
@@ -255,171 +217,21 @@ class DeviceTests:
             self._held.append((name, request_id))
             self._outbox.arm_in(f"metadata {device.agent}", wait_ms)
             return
-        test = self._running.get(name)
-        if test is not None:
-            if request_id and len(test.request_ids) < MAX_REQUESTS:
-                test.request_ids.append(request_id)
-            return
-        configuration = self._registry.configuration
-        nodes = sorted(
-            {*configuration.targets, *self._cluster.members},
-            key=lambda name: (name in configuration.remote_nodes, name),
-        )
-        targets = [node for node in nodes if self._may_fence(device, node)][:MAX_TARGETS]
-        test = RunningTest(device, self._outbox.now, targets, [request_id] if request_id else [])
-        test.seen_on = set(self.seen_on(device, self._node)).intersection(targets)
-        self._running[name] = test
-        if self._registry.sbd.has_lost(device, self._node):
-            reason, remedy = f"sbd on {self._node} cannot read the disk", f"repair the disk or its path on {self._node}"
-            test.checks.append(DrillCheck("monitor", False, "", reason, remedy))
-            self._end(test)
-        else:
-            self._call(test, "monitor", "")
-
-    def _may_fence(self, device: Device, target: str) -> bool:
-        """Return False if the device does not have the target.
-
-        For a fixed outlet, the target's levels and the device's constraints can show that too.
-        """
-        registry = self._registry
-        if registry.reach(device, target) is False:
-            return False
-        if not device.fixed_outlet(registry.metadata(device.agent)):
-            return True
-        if levels := registry.configuration.levels_of(target):
-            return any(device.id in each for each in levels)
-        return bool(registry.users(device, target)) or len(registry.configuration.targets) < 2
-
-    def _call(self, test: RunningTest, action: str, target: str) -> None:
-        self._serial += 1
-        device, fencing_ms = test.device, self._registry.configuration.options.timeout_ms
-        timeout_ms = min(max(fencing_ms, CALL_TIMEOUT_MS), MAX_CALL_TIMEOUT_MS)
-
-        def on_end(result: FenceAgentResult) -> None:
-            self._on_call_ended(test, action, target, result)
-
-        task = Task(
-            kind="drill", key=f"drill {device.id} {self._serial}", device=device, action=action, target=target,
-            timeout_ms=device.timeout_ms(action, timeout_ms), requester=self._node, on_end=on_end,
-        )  # fmt: skip
-        self._executor.submit(task)
-
-    def _on_call_ended(self, test: RunningTest, action: str, target: str, result: FenceAgentResult) -> None:
-        """Judge the result of one agent call, then make the next call or finish the test."""
-        device = test.device
-        match action:
-            case "monitor":
-                reason, remedy = judge_call(device, "monitor", result)
-                test.checks.append(DrillCheck("monitor", not reason, "", reason, remedy, result.exec_ms))
-                if reason:
-                    self._end(test)
-                elif uses_sbd(device):
-                    self._outbox.emit(Execute(f"msgwait {device.id}", ReadSbdMsgwait(disks_of(device))))
-                else:
-                    self._check_targets(test)
-            case "list":
-                self._on_list(test, result)
-                self._ask_targets(test)
-            case _:
-                self._on_status(test, target, result)
-                self._ask_next(test)
-
-    def _on_list(self, test: RunningTest, result: FenceAgentResult) -> None:
-        device, registry = test.device, self._registry
-        reason, remedy = judge_call(device, "list", result)
-        check = DrillCheck("list", not reason, "", reason, remedy, result.exec_ms)
-        is_needed = any(registry.check_actions(device, target, "reboot") == ("list",) for target in test.targets)
-        if reason and not is_needed:
-            test.doubts[""] = check
-        else:
-            test.checks.append(check)
-        if not reason:
-            if device.id in registry.lists:
-                registry.store_list(device, result.output)  # the device's targets may have changed
-            self._check_outlets(test, result.output)
-
-    def _check_outlets(self, test: RunningTest, output: str) -> None:
-        """Compare the list with each target's outlets. A fixed outlet is compared only for the nodes that it serves."""
-        device, registry, names = test.device, self._registry, parse_host_list(output)
-        metadata, nodes = registry.metadata(device.agent), {*registry.configuration.targets, *self._cluster.members}
-        refused = {
-            target
-            for target in test.targets
-            if "list" in registry.check_actions(device, target, "reboot") and not device.is_in_list(target, names)
-        }
-        if device.fixed_outlet(metadata):
-            test.targets = [target for target in test.targets if target not in refused] or test.targets
-            test.seen_on.intersection_update(test.targets)
-        for check in judge_list(device, metadata, output, test.targets, nodes):
-            if check.ok and check.target in refused:
-                reason = f"the device does not list {check.target}, so it is not used for that node"
-                test.checks.append(replace(check, ok=False, reason=reason, remedy=mapping_remedy(device, metadata)))
-            elif check.target not in refused and lacks_outlet(device, metadata, output, check.target, nodes):
-                test.doubts[check.target] = check
-            elif check.target not in refused and registry.sbd.confirms_slot(device, check.target):
-                # sbd never frees a slot, so an unused one with the node's name is no sign of a swap.
-                test.checks.append(DrillCheck("list", True, check.target))
-            else:
-                test.checks.append(check)
-
-    def _on_status(self, test: RunningTest, target: str, result: FenceAgentResult) -> None:
-        """Judge a target's status. Only "on" proves an unlisted outlet, because some agents call a missing one off."""
-        metadata = self._registry.metadata(test.device.agent)
-        is_member = target in self._cluster.members and not self._executor.has_just_fenced(target)
-        check = judge_status(test.device, metadata, target, result, is_member=is_member)
-        self._record_power(test, target, result, is_member=is_member)
-        if result.ok:
-            test.doubts.pop("", None)
-        if check.ok or target not in test.doubts:
-            is_unproven = test.doubts.pop(target, None) is not None and target not in test.seen_on
-            test.checks += [] if is_unproven else [check]
-
-    def _record_power(self, test: RunningTest, target: str, result: FenceAgentResult, *, is_member: bool) -> None:
-        if result.ok:
-            test.seen_on.add(target)
-        elif reports_off(result) and is_member:
-            test.seen_on.discard(target)
+        request_ids = self._request_ids.setdefault(name, [])
+        if request_id and len(request_ids) < MAX_REQUESTS:
+            request_ids.append(request_id)
+        if name not in self._running:
+            test = DeviceTestRun(self._outbox, self._cluster, self._registry, self._executor, device, self._end)
+            self._running[name] = test
+            test.begin(self.seen_on(device, self._node))
 
     def on_msgwait(self, name: str, msgwait_s: int | OSError) -> None:
-        """Compare an sbd device's timeouts with its msgwait, and go on with its test."""
-        test = self._running[name]
-        if isinstance(msgwait_s, OSError):
-            self._outbox.log("warning", f"test of fence device {name}: cannot read msgwait: {msgwait_s}")
-        else:
-            # Older releases cannot decode a check with a new action.
-            test.checks += [
-                DrillCheck("monitor", False, "", problem, f"{remedy}, then: ha fencing drill {name}")
-                for problem, remedy in short_timeouts(self._registry.configuration, test.device, msgwait_s)
-            ]
-        self._check_targets(test)
+        self._running[name].on_msgwait(msgwait_s)
 
-    def _check_targets(self, test: RunningTest) -> None:
-        metadata = self._registry.metadata(test.device.agent)
-        if "list" in metadata.actions and takes_outlet(test.device, metadata):
-            self._call(test, "list", "")
-        else:
-            self._ask_targets(test)
-
-    def _ask_targets(self, test: RunningTest) -> None:
-        """Begin to read the status of each target that the list has not ruled out."""
-        if "status" in self._registry.metadata(test.device.agent).actions:
-            missing = {check.target for check in test.checks if not check.ok}
-            test.seen_on -= missing
-            test.to_ask = [target for target in test.targets if target not in missing]
-        self._ask_next(test)
-
-    def _ask_next(self, test: RunningTest) -> None:
-        if not test.to_ask:
-            self._end(test)
-            return
-        self._call(test, "status", test.to_ask.pop(0))
-
-    def _end(self, test: RunningTest) -> None:
+    def _end(self, test: DeviceTestRun) -> None:
         """Log the outcome of a finished test, save it, and send it to all nodes."""
         device = test.device
         del self._running[device.id]
-        test.checks += test.doubts.values()
-        test.seen_on -= test.doubts.keys()
         at_s = self._cluster.unix_s
         digest = definition(device)
         former = self.known.get((device.id, self._node))
@@ -430,11 +242,11 @@ class DeviceTests:
             exec_ms=sum(check.exec_ms for check in test.checks), checks=test.checks,
             proved_at_s=at_s if ok else was_proved_s, seen_on=tuple(sorted(test.seen_on)),
         )  # fmt: skip
-        request_ids = test.request_ids or [""]
+        request_ids = self._request_ids.pop(device.id) or [""]
         for check in test.checks:
             if not check.ok:
                 self._outbox.log(
-                    "error", f"test of fence device {device.id}: {_subject(check)}{check.reason}; {check.remedy}"
+                    "error", f"test of fence device {device.id}: {describe_failure(check)}; {check.remedy}"
                 )
         if ok and (former is None or not former.ok):
             level: Literal["notice", "info"] = "notice" if former is not None else "info"
@@ -480,7 +292,3 @@ class DeviceTests:
 
     def _persist(self) -> None:
         self._outbox.emit(Persist(DRILLS, encode(Drills([self.known[key] for key in sorted(self.known)]))))
-
-
-def _subject(check: DrillCheck) -> str:
-    return f"{check.action} of {check.target}: " if check.target and check.action == "status" else f"{check.action}: "

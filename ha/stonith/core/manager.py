@@ -143,7 +143,7 @@ class FenceManager:
             outbox, cluster, registry, log, executor, host_checks, self._self_fencing, verdicts
         )
         self._coordinator = Coordinator(outbox, cluster, registry, log, self._device_calls, started, verdicts)
-        self._devices = DeviceResources(outbox, node, executor, registry, started)
+        self._devices = DeviceResources(outbox, cluster, executor, registry, started)
         self._power = PowerQuestions(outbox, cluster, registry, executor, self._device_tests, started)
         self._absent_peer = AbsentPeer(outbox, node, executor, self._power, self._coordinator)
         queries = DeviceQueries(outbox, node, registry, executor, host_checks)

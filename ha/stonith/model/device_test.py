@@ -155,3 +155,9 @@ def judge_status(
         reason = f"outlet {outlet} is off, but {target} is running, so the mapping is wrong" if is_member else ""
         remedy = MAP_REMEDY.format(device=device.id) if reason else ""
     return DrillCheck("status", not reason, target, reason, remedy, result.exec_ms)
+
+
+def describe_failure(check: DrillCheck) -> str:
+    """Return the action of a failed check and its reason, as in "status of n2: login denied"."""
+    subject = f"status of {check.target}" if check.target and check.action == "status" else check.action
+    return f"{subject}: {check.reason}"

@@ -196,3 +196,9 @@ def test_stops_run_in_parallel_where_the_ordering_constraints_allow() -> None:
         world.runs.clear()
         world.advance(30_000)
     assert world.to_rmd == DONE
+
+
+def test_a_validation_of_another_agent_does_not_change_what_is_stopped() -> None:
+    world = started(order("web", "start"), order("web", "validate-all", agent_class="lsb"))
+    assert leave(world) == ["web stop"]
+    assert [result.resource.agent_class for result in world.results()] == ["ocf"]

@@ -397,3 +397,23 @@ def test_nodes_that_cannot_be_fenced_are_reported() -> None:
 def test_a_device_without_outlets_has_no_host_argument() -> None:
     board = AgentCapabilities(frozenset({"ip", "username"}), frozenset({"list", "status"}), known=True)
     assert Device("d", "fence_ipmilan", {}).host_argument(board) == ""
+
+
+@pytest.mark.parametrize(
+    ("behave", "outlets", "rc", "reason"),
+    [
+        (pdu(), "n1:1;n2:2;n3:3", 0, ""),
+        (lambda node, request: FAILS, "n1:1;n2:2;n3:3", 1, "monitor: failed (exit code 1)"),
+        (lambda node, request: HANGS, "n1:1;n2:2;n3:3", 1, "monitor: the agent did not end"),
+        (pdu(lacks=("7",)), "n1:1;n2:7;n3:3", 6, "list: n2 is mapped to outlet 7, which the device does not have"),
+        (pdu(labels="1,n1\n2,n2\n3,n3\n"), "n1:2;n2:1;n3:3", 6, "are they swapped?"),
+        (lambda node, request: HANGS if request.action == "status" else OK, "n1:1;n2:2;n3:3", 0, ""),
+    ],
+)
+def test_a_validation_tests_the_given_parameters_in_time_and_keeps_no_result(behave, outlets, rc, reason):
+    world = World(MAPPED, behave=behave)
+    world.nodes["n1"].device("validate-all", "v", "pdu", timeout_ms=5_000, pcmk_host_map=outlets)
+    world.advance(5_001)
+    (answer,) = world.nodes["n1"].lrmd
+    assert answer.rc == rc and answer.exit_reason.endswith(reason)
+    assert status(world).drills == []

@@ -116,9 +116,14 @@ class Node(Worker):
         request = FenceNode(request_id=key, target=target, action=action, **more)  # type: ignore[arg-type]
         self.give(Received(CRMD, request))
 
-    def device(self, operation: str, key: str, device: str = "power", timeout_ms: int = 20_000) -> None:
+    def device(self, operation: str, key: str, device: str = "power", timeout_ms: int = 20_000, **values: str) -> None:
         request = DeviceOperation(
-            request_id=key, device=device, agent="fence_test", operation=operation, timeout_ms=timeout_ms
+            request_id=key,
+            device=device,
+            agent="fence_test",
+            operation=operation,
+            timeout_ms=timeout_ms,
+            parameters=values,
         )
         self.give(Received(LRMD, request))
 
