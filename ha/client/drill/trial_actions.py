@@ -58,11 +58,16 @@ class Members:
 
     def validate(self, part: Resource, node: Node) -> float:
         """Begin a validation, and return its timeout in seconds. `fetch` yields it, also if it had to be skipped."""
-        validation = _validation(part, node)
-        if not (obstacle := obstacle_to_validation(part, node)):
-            self._ask(node.name, validation)
+        obstacle = obstacle_to_validation(part, node)
+        timeout_s = 0 if obstacle else self.begin_validation(part, node)
         if reason := obstacle or self.gaps.get(node.name):
             self._fetched.append(Action(VALIDATE, part.xml_id, node.name, "skipped", reason))
+        return timeout_s
+
+    def begin_validation(self, part: Resource, node: Node) -> float:
+        """Have lrmd call validate-all, whatever the primitive's class is, and return the timeout in seconds."""
+        validation = _validation(part, node)
+        self._ask(node.name, validation)
         return validation.timeout_ms / 1000
 
     def fetch(self) -> Iterator[Action]:

@@ -110,10 +110,21 @@ class Fencer:
     """Predicts the result of automatic fencing in the cluster that a <cib> element describes."""
 
     def __init__(
-        self, cib: Element, now_s: int, reported: FencingStatus | None = None, *, watchdog_timeout_ms: int = 0,
-        metadata: Mapping[str, FenceMetadata] | None = None, is_pair: bool = False,
-    ) -> None:  # fmt: skip
-        """`reported` is stonithd's status, if a cluster runs. The agents' `metadata` affects only the times."""
+        self,
+        cib: Element,
+        now_s: int,
+        reported: FencingStatus | None = None,
+        *,
+        watchdog_timeout_ms: int = 0,
+        metadata: Mapping[str, FenceMetadata] | None = None,
+        is_pair: bool = False,
+        broken: Mapping[str, str] | None = None,
+    ) -> None:
+        """`reported` is stonithd's status, if a cluster runs. The agents' `metadata` affects only the times.
+
+        `broken` has the devices that fail on every node, each with the reason.
+        """
+        self._broken = broken or {}
         element = cib.find("configuration")
         assert element is not None
         self._xml, self._now_s, self._metadata = etree.tostring(element), now_s, metadata or {}
@@ -276,6 +287,8 @@ class Fencer:
     def _failure_on(self, node: str, name: str, target: str, action: FenceAction) -> str | None:
         registry = self._registry(node)
         device = registry.configuration.devices[name]
+        if name in self._broken:
+            return self._broken[name]
         if self._sbd.has_lost(device, node):
             return f"sbd on {node} cannot read the disk of {name}"
         needs_list = registry.check_actions(device, target, action) == ("list",)

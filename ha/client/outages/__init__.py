@@ -7,6 +7,7 @@ playing         plays a change on a copy of the running cluster, and tests the d
 services        the services that would stay down or lose quorum, and the healthy nodes that would be fenced
 blocked         the stops of nodes and the restarts that a blocked resource would keep from ending
 fenceability    the nodes that could no longer be fenced
+changed_devices tests the fence devices that a change adds or alters
 new_resources   has the agents validate what a change adds
 model           the result, and the error
 """

@@ -39,9 +39,13 @@ MAX_FAILING_STARTS = 10
 
 
 def assess(
-    root: Root, plan: Plan | None = None, *, transient: Sequence[TransientValue] = (), absent: Collection[str] = (),
+    root: Root,
+    plan: Plan | None = None,
+    *,
+    transient: Sequence[TransientValue] = (),
+    absent: Collection[str] = (),
     will_write: bool = False,
-) -> Assessment:  # fmt: skip
+) -> Assessment:
     """Return the harm that a plan and its `transient` values would do to the cluster as it is now.
 
     `absent` names members that stop cleanly, and take their votes with them. The plan's checks, parameters and new
@@ -95,7 +99,8 @@ def _play(
 
     stage = Stage(root, before, after, absent, now_s)
     harms = stage.harm_to_services(failing) if risks_services else []
-    harms += stage.harm_to_fencing() if risks_fencing else []
+    with_new_secrets = {each.resource for each in plan.secrets} if plan is not None else ()
+    harms += stage.harm_to_fencing(with_new_secrets) if risks_fencing else []
     explained = {name for harm in harms for name in harm.subjects}
     warnings = _warnings_of(each for each in stage.failing if each.resource not in explained)
     return Assessment(tuple(harms), (*warnings, *gaps, *stage.gaps))

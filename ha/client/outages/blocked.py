@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection
+from collections.abc import Collection, Mapping, Sequence
 
 from ha.cib.language.node_names import node_key
 from ha.client.outages.model import Harm
@@ -23,16 +23,20 @@ def hanging_stops(cluster: Cluster, nodes: Collection[str] | None = None) -> lis
         is_stopping = nodes is None or node_key(node.name) in map(node_key, nodes)
         if is_member and is_stopping and not (part.maintenance or node.maintenance):
             blocked[node.name].append(part.xml_id)
+    return [_hanging(node, f"the blocked {listed(names)}", _remedy(names[0], node)) for node, names in blocked.items()]
+
+
+def waiting_stops(unstoppable: Mapping[str, Sequence[str]]) -> list[Harm]:
+    """Return a harm for each node with primitives whose stop waits for a blocked or unmanaged one elsewhere."""
     return [
-        Harm(
-            "node-fenced",
-            (node,),
-            f"the stop of {node} would wait for the blocked {listed(names)} until shutdown-escalation, "
-            "and the node would then be reset or fenced",
-            _remedy(names[0], node),
-        )
-        for node, names in blocked.items()
+        _hanging(node, listed(names), f"first clean up or manage what depends on {names[0]}; see ha status")
+        for node, names in unstoppable.items()
     ]
+
+
+def _hanging(node: str, awaited: str, remedy: str) -> Harm:
+    text = f"the stop of {node} would wait for {awaited} until shutdown-escalation"
+    return Harm("node-fenced", (node,), f"{text}, and the node would then be reset or fenced", remedy)
 
 
 def lasting_stops(cluster: Cluster, stopped: Collection[str]) -> list[Harm]:

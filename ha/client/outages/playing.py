@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 
 from lxml import etree
 from lxml.etree import _Element as Element
@@ -16,7 +16,8 @@ from ha.client.fence_state.prediction import Fencer
 from ha.client.fence_state.reported import fencing_of, fencing_status
 from ha.client.forecast.record import FailingStart
 from ha.client.forecast.settings import Settings, read_settings
-from ha.client.outages.blocked import hanging_stops
+from ha.client.outages.blocked import hanging_stops, waiting_stops
+from ha.client.outages.changed_devices import DeviceTrials, changed_devices
 from ha.client.outages.fenceability import lost_fencing
 from ha.client.outages.model import Harm
 from ha.client.outages.services import Change
@@ -57,13 +58,24 @@ class Stage:
         reported, _ = fencing_status(self._root, fencing_of(self._after), fencing_of(self._before))
         return replace(settings, fencing=reported)
 
-    def harm_to_fencing(self) -> list[Harm]:
-        """Return the harm of nodes that could no longer be fenced."""
+    def harm_to_fencing(self, with_new_secrets: Collection[str]) -> list[Harm]:
+        """Return the harm of nodes that could no longer be fenced. Changed devices that they depend on are tested."""
         is_pair = self._settings.is_pair
         reported, _ = fencing_status(self._root, fencing_of(self._before), None)
         old = Fencer(self._before, self._now_s, reported, is_pair=is_pair)
-        new = Fencer(self._after, self._now_s, self._settings.fencing, is_pair=is_pair)
-        return lost_fencing(self._present, self._wanted, old, new, absent=self._absent, is_pair=is_pair)
+
+        def harms_with(broken: Mapping[str, str]) -> list[Harm]:
+            new = Fencer(self._after, self._now_s, self._settings.fencing, is_pair=is_pair, broken=broken)
+            return lost_fencing(self._present, self._wanted, old, new, absent=self._absent, is_pair=is_pair)
+
+        harms = harms_with({})
+        changed = changed_devices(fencing_of(self._before), fencing_of(self._after))
+        if harms or not changed or not harms_with({device.id: "it may be broken" for device in changed}):
+            return harms
+        trials = DeviceTrials(self._root, self._present, self._wanted, with_new_secrets)
+        broken = {device.id: failure for device in changed if (failure := trials.failure(device))}
+        self.gaps += trials.gaps
+        return [replace(each, remedy="correct the parameters") for each in harms_with(broken)]
 
     def harm_to_services(self, failing: Sequence[FailingStart]) -> list[Harm]:
         """Return the harm to services and healthy nodes. Failing starts count only if a new drill confirms them."""
@@ -77,7 +89,7 @@ class Stage:
             change = Change(self._present, self._wanted, self._settings, self._absent, confirmed)
             harms = change.harms()
         self.failing = change.failed_starts
-        return [*hanging, *harms]
+        return [*(hanging or waiting_stops(change.unstoppable())), *harms]
 
     def _confirmed(self, failing: Sequence[FailingStart], names: Collection[str]) -> list[FailingStart]:
         """Drill the resources again, and return the starts that still fail, with their present warnings."""

@@ -47,9 +47,13 @@ class Change:
     """
 
     def __init__(
-        self, present: Cluster, wanted: Cluster, settings: Settings, absent: Collection[str] = (),
+        self,
+        present: Cluster,
+        wanted: Cluster,
+        settings: Settings,
+        absent: Collection[str] = (),
         failing: Sequence[FailingStart] = (),
-    ) -> None:  # fmt: skip
+    ) -> None:
         self._present, self._wanted = present, wanted
         self._settings, self._absent, self._failing = settings, absent, failing
         self._parts = instances_by_id(wanted)
@@ -65,6 +69,11 @@ class Change:
 
     def harms(self) -> list[Harm]:
         return [*self._fenced_nodes(), *self._reset_nodes(), *(self._lost_quorum() or self._left_down())]
+
+    def unstoppable(self) -> dict[str, list[str]]:
+        """Return the managed primitives that could not leave each absent node, because their stop must wait."""
+        nodes = (node for node in self._end.cluster.nodes if self._end.is_idle and node.name in self._absent)
+        return {node.name: names for node in nodes if (names := [each.xml_id for each in node.running if each.managed])}
 
     def _play_change(self, unknown_attributes: Collection[str] = ()) -> tuple[EditedCib, Converged]:
         cib = EditedCib(copy.deepcopy(_root_of(self._wanted)))

@@ -95,3 +95,15 @@ def test_the_stop_of_all_nodes_is_refused_unless_it_is_forced(start, monkeypatch
     monkeypatch.setattr(stopping_all, "stop_others", lambda *_, **__: stopped.append("others") or ["n2", "n3"])
     assert isinstance(run(node, cluster_stop.stop, "--all").exception, OutageRefused) and not stopped
     assert run(node, cluster_stop.stop, "--all", "--force").exit_code == 0 and stopped == ["others", "own"]
+
+
+def test_a_node_cannot_stop_while_its_resource_waits_for_a_blocked_dependant(start):
+    constraints = [
+        {"order": {"first": "app", "then": "web"}},
+        {"location": {"resource": "web", "node": "n1", "score": 100}},
+        {"location": {"resource": "app", "node": "n2", "score": 100}},
+    ]
+    node = start(resources=TWO, constraints=constraints, prepare=blocked_on("n1"))
+    (harm,) = assessing.assess(node.root, absent=["n2"]).harms
+    assert (harm.code, harm.subjects) == ("node-fenced", ("n2",)) and "would wait for app" in harm.text
+    assert harms(node, absent=["n3"]) == []
