@@ -94,7 +94,7 @@ class Additions:
         calls = []
         for name in (each for each in names if each in self._instances):
             places = self._places(name, [self._started_on[name]] if name in self._started_on else self._possible[name])
-            calls += places[:1]
+            calls += [each for each in places[:1] if not self._lacks_supplies(each)]
         return calls
 
     def other_calls(self, failed: Call) -> list[Call]:
@@ -122,6 +122,15 @@ class Additions:
         before = (each for each in self._predecessors.of(name) if each in self._instances)
         return [x for x in before if x in self._started_on or not any(part.active for part in self._instances[x])]
 
+    def _lacks_supplies(self, call: Call) -> bool:
+        """Return True if a predecessor has yet to mount or create what the primitive needs.
+
+        The call would then fail for correct parameters, and what it writes would lie below the mount.
+        """
+        awaited = [self._instances[each] for each in self._awaited(call.part.xml_id)]
+        supplies = supplies_for(call.part, awaited, call.node)
+        return bool(supplies.mounts or supplies.creators)
+
     def report(self, calls: Sequence[Call], results: Results) -> CheckReport:
         """Return the harms and the warnings for the first calls, given the results of all."""
         harms, warnings, unanswered = [], [], []
@@ -136,9 +145,7 @@ class Additions:
             nodes = listed(each.node for each in own if each.result == "failed")
             text = f"resource {name}: its agent rejects the parameters on {nodes}: {first.reason.rstrip('.')}"
             if awaited := self._awaited(name):
-                supplies = supplies_for(call.part, [self._instances[each] for each in awaited], call.node)
-                if not (supplies.mounts or supplies.creators):  # with those, a failure is to be expected
-                    warnings.append(f"{text}. That may end when {listed(awaited)} has started")
+                warnings.append(f"{text}. That may end when {listed(awaited)} has started")
             elif name not in self._started_on or any(each.result == "ok" for each in own):
                 warnings.append(text)
             else:

@@ -75,9 +75,10 @@ def test_one_that_has_to_start_first_is(node):
     assert not found.harms and found.warnings[0].endswith("That may end when first has started")
 
 
-def test_a_failure_behind_a_new_file_system_is_not_even_a_warning(node):
+def test_an_agent_is_not_called_before_its_file_system_is_mounted(node):
     mount = primitive("fs").replace("Dummy", "Filesystem")
     assert assessed(node, f'<group id="g">{mount}{NEW}</group>') == Assessment()
+    assert [call.split()[1] for call in node.calls] == ["fs"]
 
 
 def test_a_disabled_resource_may_be_written_before_its_software_is_there(node):
