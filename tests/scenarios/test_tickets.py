@@ -73,9 +73,9 @@ class Site(Cluster):
     def settle(self, seconds=8):
         self.world.run_for(seconds * 1000)
 
-    def ticket(self, node, arguments):
+    def ticket(self, node, arguments, now=1):
         options = crm_ticket.parser().parse_args(["-t", "main", *arguments.split()])
-        assert crm_ticket.run_command(NodeCib(self, node), options, now=1).code == 0
+        assert crm_ticket.run_command(NodeCib(self, node), options, now=now).code == 0
 
     def state_on(self, node):
         return crm_ticket.states(etree.fromstring(self.query(node).xml))["main"]
@@ -100,6 +100,14 @@ class Site(Cluster):
 @pytest.fixture(params=["heartbeat", pytest.param("corosync", marks=pytest.mark.heavy)])
 def layer(request):
     return request.param
+
+
+@pytest.mark.parametrize(("now", "is_kept"), [(3_999_999_999, True), (4_000_000_000, False)])
+def test_a_grant_by_hand_removes_an_expiry_that_has_passed(now, is_kept):
+    site = Site("heartbeat", 1)
+    site.ticket("n1", "-g --force", now)
+    state = site.state_on("n1")
+    assert (state["granted"], state["owner"], "expires" in state) == ("true", "7", is_kept)
 
 
 @pytest.mark.parametrize("count", [1, 2, 3])

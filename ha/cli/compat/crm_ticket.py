@@ -14,7 +14,7 @@ from collections.abc import Sequence
 
 from lxml import etree
 
-from ha.cib.language.tickets import ALL_STAMPS, is_ticket, visible_state
+from ha.cib.language.tickets import ALL_STAMPS, binding_expiry, is_ticket, visible_state
 from ha.cib.language.values import is_true
 from ha.cib.language.xml_text import quoteattr
 from ha.cib.model.tickets import states_in
@@ -233,8 +233,12 @@ def change(cib: CibSource, root: etree._Element, options: argparse.Namespace, no
     Only a deletion writes the whole state. Repeating `granted` from this node's copy could undo a revocation.
     """
     state, named = states(root).get(options.ticket, {}), {name for name, _ in options.changes}
-    was_granted = is_true(state.get("granted"))
-    for name, value in options.changes:
+    was_granted, changes = is_true(state.get("granted")), list(options.changes)
+    expires_s = binding_expiry(states_in(root).get(options.ticket, {}))
+    is_grant = is_true(dict(changes).get("granted"))
+    if is_grant and "expires" not in named and expires_s is not None and expires_s <= now:
+        changes.append(("expires", None))  # it belongs to an earlier grant, and would leave this one without effect
+    for name, value in changes:
         if name == "granted" and not options.force:
             warning = GRANT_WARNING if is_true(value) else REVOKE_WARNING
             advice = warning.format(ticket=options.ticket)
@@ -246,7 +250,7 @@ def change(cib: CibSource, root: etree._Element, options: argparse.Namespace, no
     if is_true(state.get("granted")) and not was_granted:
         state["last-granted"] = str(now)
         named.add("last-granted")
-    if _has_state(root, options.ticket) and any(value is None for _, value in options.changes):
+    if _has_state(root, options.ticket) and any(value is None for _, value in changes):
         write_or_fail(cib, "replace", scope="status", xml=_element(options.ticket, state))
     elif changed := {name: value for name, value in state.items() if name in named}:
         xml = f"<status><tickets>{_element(options.ticket, changed)}</tickets></status>"
