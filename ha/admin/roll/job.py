@@ -28,6 +28,8 @@ class Job(msgspec.Struct, frozen=True):
     """The node on which the command is typed comes last, even if others have promoted instances."""
     accepted_findings: tuple[str, ...] = ()
     """The ids of the warnings about a failing start that existed when the operator gave --accept-problems."""
+    force: bool = False
+    """Reboot a node even if another could not be fenced meanwhile."""
 
     @property
     def keeps_coordinator(self) -> bool:

@@ -20,7 +20,7 @@ from ha.admin.roll.replicas import lagging, last_replica_warnings, only_current_
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.problems import Problem
-from ha.client.process.clock import Clock
+from ha.client.process.clock import Clock, wait_while
 from ha.client.rehearsal.absence import Absence, Starts
 from ha.client.source.roll_record import NodeProgress, Record
 from ha.config.name_lists import listed

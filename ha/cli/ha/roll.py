@@ -42,6 +42,7 @@ from ha.root import Root
 @click.option("--assume-promotion", is_flag=True, help="Go on although no replica has a promotion score yet.")
 @click.option("--primary-last", is_flag=True, help="Take promoted instances last, even if this node reboots earlier.")
 @click.option("--this-node-last", is_flag=True, help="Take this node last, also without --reboot.")
+@click.option("--force", is_flag=True, help="Reboot a node even if another could not be fenced meanwhile.")
 @click.option("--abandon", is_flag=True, help="Forget an unfinished roll, and do nothing else.")
 @click.option("--dry-run", is_flag=True, help="Check all nodes, print the steps, and change nothing.")
 @click.option("--yes", "-y", is_flag=True, expose_value=False, help="Has no effect: a roll asks no question.")
@@ -49,9 +50,20 @@ from ha.root import Root
 @click.argument("command", nargs=-1, metavar="[-- COMMAND...]")
 @root_option
 def roll(
-    reboot: bool, in_place: bool, ready: str | None, accept_problems: bool, assume_promotion: bool, primary_last: bool,
-    this_node_last: bool, abandon: bool, dry_run: bool, timeout: float, command: tuple[str, ...], root: Root,
-) -> None:  # fmt: skip
+    reboot: bool,
+    in_place: bool,
+    ready: str | None,
+    accept_problems: bool,
+    assume_promotion: bool,
+    primary_last: bool,
+    this_node_last: bool,
+    force: bool,
+    abandon: bool,
+    dry_run: bool,
+    timeout: float,
+    command: tuple[str, ...],
+    root: Root,
+) -> None:
     """Patch, reboot or upgrade one node after another, under running services.
 
     For each node, the command rehearses its absence, moves its resources away, runs COMMAND there by ssh (or HA_SSH),
@@ -68,8 +80,8 @@ def roll(
         raise click.UsageError("--in-place excludes --reboot, which would stop the resources on the node")
     if primary_last and (this_node_last or in_place):
         raise click.UsageError("--primary-last excludes --this-node-last and --in-place, which take this node last")
-    chooses_order = primary_last or this_node_last
-    if abandon and (reboot or in_place or ready or accept_problems or assume_promotion or chooses_order or command):
+    chooses_order, overrides = primary_last or this_node_last, accept_problems or assume_promotion or force
+    if abandon and (reboot or in_place or ready or overrides or chooses_order or command):
         raise UsageError("--abandon only forgets an unfinished roll: ", "give it alone")
     if command and not command[0].strip():
         raise click.UsageError("COMMAND is empty, as from an unset shell variable")
@@ -77,7 +89,7 @@ def roll(
     if haresources_mode(root):
         raise ClientError(Exit.UNIMPLEMENTED, "a roll needs the CRM", "with haresources, use hb_standby for each node")
     this_node_last = this_node_last or (reboot and not primary_last)
-    job = Job(command, reboot, in_place, ready or "", timeout, assume_promotion, this_node_last)
+    job = Job(command, reboot, in_place, ready or "", timeout, assume_promotion, this_node_last, force=force)
     cluster, shell = LiveCluster(root), open_shell(root, root.node_name())
     hosts = Hosts(shell, timeout)
     cluster.online()  # on a machine without a cluster, this fails before the lock is created

@@ -14,10 +14,12 @@ from ha.cib.language.values import is_true
 from ha.client.forecast.baseline import Baseline, fencer_of
 from ha.client.forecast.convergence import Converged, Simulator, outcomes_of, unreachable_after
 from ha.client.forecast.quorum import Survivors
+from ha.client.outages.fenceability import lost_fencing
 from ha.client.outages.services import Change
 from ha.client.source.arbiter import Arbiter
 from ha.config.name_lists import listed
 from ha.lrm.model.queue import STARTS
+from ha.pe.model.cluster import Cluster
 from ha.pe.simulate.edited_cib import EditedCib
 from ha.pe.view import view_of
 
@@ -36,6 +38,8 @@ class Absence(NamedTuple):
     """Each primitive that would be promoted in place of an instance on the node, and where."""
     starts: Starts = frozenset()
     """The starts that the standby causes, and those that its end causes."""
+    unfenceable: Sequence[str] = ()
+    """A sentence for each reason why other nodes could not be fenced while the node is off."""
 
 
 def rehearse_absence(baseline: Baseline, node: str) -> Absence:
@@ -57,16 +61,23 @@ def rehearse_absence(baseline: Baseline, node: str) -> Absence:
     absent = {node, *(guest for guest, host in baseline.guest_hosts.items() if host == node)}
     outcomes = outcomes_of(baseline.resources, end, absent, 0)
     unknown = [each.resource for each in outcomes if each.result == "unknown" and each.resource in end.unscored]
-    obstacles = _left_down(baseline, node) or unreachable_after(outcomes, end)
+    present = view_of(baseline.cib, baseline.now_s)
+    obstacles = _left_down(present, baseline, node) or unreachable_after(outcomes, end)
     promoted = (each for each in outcomes if each.result == "promoted")
     moves = [(each.resource, to) for each in promoted for to in each.promoted_after if to not in each.promoted_before]
     returns = frozenset() if was_in_standby else _end_standby(cib, simulator, node)
-    return Absence(obstacles, unknown, moves, _starts(end) | returns)
+    return Absence(obstacles, unknown, moves, _starts(end) | returns, _unfenceable(present, baseline, node))
 
 
-def _left_down(baseline: Baseline, node: str) -> list[str]:
+def _unfenceable(present: Cluster, baseline: Baseline, node: str) -> list[str]:
+    """Return a sentence for the nodes that only this one can fence, by the rule that refuses other commands."""
+    fencer = fencer_of(EditedCib(baseline.cib), baseline.settings, baseline.now_s)
+    harms = lost_fencing(present, present, fencer, fencer, absent=[node], is_pair=baseline.settings.is_pair)
+    return [each.text for each in harms]
+
+
+def _left_down(present: Cluster, baseline: Baseline, node: str) -> list[str]:
     """Return a sentence for each service that would stay down, by the rule that refuses other commands."""
-    present = view_of(baseline.cib, baseline.now_s)
     harms = Change(present, present, baseline.settings, [node]).harms()
     return [each.text for each in harms if each.code == "service-down"]
 

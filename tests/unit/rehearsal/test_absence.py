@@ -81,3 +81,10 @@ def test_a_successor_without_a_carrier_is_an_obstacle_and_fails_the_rehearsal(sh
     assert (obstacles_to_absence(baseline, "n1"), obstacles_to_absence(baseline, "n2")) == (found, [])
     loss = LossStage(baseline).lose(("n1",))
     assert loss.is_problem == bool(found) and set(found) <= set(loss.notes)
+
+
+def test_the_only_node_that_can_use_a_fence_device_is_needed(short_path):
+    bans = [{"location": {"resource": "power", "node": name, "score": "-INFINITY"}} for name in ("n2", "n3")]
+    baseline = baseline_of(short_path, constraints=bans)
+    (sentence,) = rehearse_absence(baseline, "n1").unfenceable
+    assert sentence.startswith("n2, n3 could no longer be fenced") and not rehearse_absence(baseline, "n2").unfenceable

@@ -105,6 +105,16 @@ def test_an_unknown_promotion_needs_the_option_that_the_refusal_names():
     assert world.did("reboot") == ORDER
 
 
+def test_a_reboot_that_ends_fencing_needs_force():
+    world = World()
+    world.unfenceable["n2"] = ["n3 could no longer be fenced"]
+    with pytest.raises(ClientError, match=r"(?s)while n2 reboots, n3 could no longer be fenced.*--force"):
+        world.roll(REBOOT)
+    assert world.log == []
+    world.roll(replace(REBOOT, force=True))
+    assert world.did("reboot") == ORDER
+
+
 def test_the_standby_ends_if_an_assumed_promotion_does_not_come():
     world = World()
     world.unknown_promotions["n2"] = ["db"]

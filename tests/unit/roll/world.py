@@ -29,6 +29,7 @@ class World:
         self.state = {"record": None, "now": 0.0, "changes_left": -1}
         self.standby, self.stopped, self.up_at = set(), set(), dict.fromkeys(names, 0.0)
         self.boots, self.log, self.troubles, self.obstacles, self.needed = Counter(), [], [], {}, set()
+        self.unfenceable = {}
         self.unknown_promotions, self.resets, self.inhibited_until = {}, {}, {}
         self.on_command = lambda node: None
         self.lag = Counter()
@@ -102,7 +103,7 @@ class World:
         return {
             name: Absence(
                 self.obstacles.get(name, ()), self.unknown_promotions.get(name, ()), self._promotions(name),
-                frozenset(self.moves.get(name, ())) | self.rehearse_return(name),
+                frozenset(self.moves.get(name, ())) | self.rehearse_return(name), self.unfenceable.get(name, ()),
             )
             for name in names
         }  # fmt: skip
