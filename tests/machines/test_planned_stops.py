@@ -22,6 +22,7 @@ def test_stopping_two_nodes_at_once_lets_the_third_stop_its_services_first(layer
             f"/run/systemd/system/{unit}.service.d/slow.conf", f"[Service]\nExecStop=sleep {stop_s}\n"
         )
         cluster.run(serving, "systemctl daemon-reload")
+        cluster.run(serving, f"ha resource set {unit} --op stop.timeout={2 * stop_s}s")
         with cluster.disturbing(*cluster.nodes, without=cluster.nodes):
             began = now()
             cluster.run_on_all(STOP, [name for name in cluster.nodes if name != serving])
