@@ -5,8 +5,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from ha.admin.kit.progress import wait_while
 from ha.client.outages.model import Assessment, Harm
+from ha.client.process.clock import wait_while
 from ha.config.name_lists import listed
 from ha.heartbeat.io.peer_settings import read_peer_settings
 from ha.heartbeat.msg import PeerLine

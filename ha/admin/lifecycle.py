@@ -9,9 +9,9 @@ from typing import Protocol
 
 from ha.admin.kit import systemd
 from ha.admin.kit.programs import execute
-from ha.admin.kit.progress import wait_while
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.process.clock import wait_while
 from ha.client.process.remote_shell import run_on
 from ha.client.source.cluster_layer import advice_on_setting_up, current_view, node_settings
 from ha.client.source.workers import ask

@@ -10,10 +10,10 @@ from ha.admin import lifecycle
 from ha.admin.command_names import PACKAGE
 from ha.admin.kit import systemd
 from ha.admin.kit.programs import reload_corosync, run
-from ha.admin.kit.progress import wait_while
 from ha.admin.kit.shell import Shell, playground_folder
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.process.clock import wait_while
 from ha.client.source.cluster_layer import current_view, node_settings
 from ha.ipc.client import listens
 from ha.rmd.io.mode import ClusterLayer

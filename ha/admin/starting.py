@@ -9,13 +9,13 @@ from collections.abc import Callable, Collection, Iterable
 
 from ha.admin.kit import cib_text
 from ha.admin.kit.peers import on_all
-from ha.admin.kit.progress import wait_while
 from ha.admin.lifecycle import Machines, configured_nodes
 from ha.admin.stopping_all import end_stop_standby
 from ha.ccm.msg import View
 from ha.cib.language.node_names import node_key
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.process.clock import wait_while
 from ha.client.proposals import enumerate_names, read_cluster
 from ha.client.source.cib import read_cib
 from ha.client.source.cluster_layer import current_view

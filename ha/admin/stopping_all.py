@@ -8,7 +8,6 @@ import time
 from collections.abc import Callable, Collection
 
 from ha.admin.kit.peers import on_all
-from ha.admin.kit.progress import wait_while
 from ha.admin.lifecycle import Machines, active_nodes
 from ha.attrd.model import STOPPING, WAS_IN_STANDBY
 from ha.cib.language.ids import derive_id
@@ -21,6 +20,7 @@ from ha.client.exit_codes import Exit
 from ha.client.outages.model import Harm
 from ha.client.plan.model import Plan
 from ha.client.plan.outcome import Progress
+from ha.client.process.clock import wait_while
 from ha.client.proposals import Goal, Proposal, Proposer, Result, TransientValue, commit, read_cluster
 from ha.client.source.cib import connect
 from ha.client.source.cluster_layer import current_view

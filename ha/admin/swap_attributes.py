@@ -21,13 +21,13 @@ import msgspec
 
 from ha.admin.kit.cib_text import parsed
 from ha.admin.kit.programs import execute
-from ha.admin.kit.progress import wait_while
 from ha.attrd.model import STORAGE_KEY, UTILIZATION, Saved, plain_name
 from ha.attrd.msg import Entry, Stamp
 from ha.cib.language.node_names import node_key
 from ha.cib.language.option_sets import cluster_options
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.process.clock import wait_while
 from ha.client.source.command_names import SBIN
 from ha.config.convert.node_attributes import agent_attributes
 from ha.lib.machine import Persist

@@ -182,9 +182,13 @@ class Proposer:
         before = self.before.find("configuration")
         offline, addresses = not changes.is_live(), node_addresses(self.root)
         findings = validate(
-            configuration, self.catalog, before, offline=offline, node_addresses=addresses,
+            configuration,
+            self.catalog,
+            before,
+            offline=offline,
+            node_addresses=addresses,
             dlm_fault=lambda: dlm.fence_fault(self.root),
-        )  # fmt: skip
+        )
         if errors := [each for each in findings if each.severity == "error"]:
             refusal = InvalidChange(Exit.CONFIGURATION, "\n".join(map(str, errors)))
             refusal.findings = errors

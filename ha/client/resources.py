@@ -475,9 +475,14 @@ def assess_restart(root: Root, name: str, node: str | None = None) -> Assessment
 
 
 def restart(
-    root: Root, name: str, node: str | None = None, *, wait: bool = True, timeout_s: float = changes.DEFAULT_TIMEOUT_S,
+    root: Root,
+    name: str,
+    node: str | None = None,
+    *,
+    wait: bool = True,
+    timeout_s: float = changes.DEFAULT_TIMEOUT_S,
     force: bool = False,
-) -> None:  # fmt: skip
+) -> None:
     """Stop a resource and what depends on it, then start them again; with `node`, only a clone's instance there.
 
     Without `wait`, only the stop is awaited. `timeout_s` applies to the stop and to the start. Without `force`, it

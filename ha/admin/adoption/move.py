@@ -16,11 +16,12 @@ from ha.admin.adoption.survey import Survey
 from ha.admin.adoption.tools import Tools
 from ha.admin.kit.cib_text import absent_nodes, parsed, view
 from ha.admin.kit.peers import Peers
-from ha.admin.kit.progress import Report, wait_while
+from ha.admin.kit.progress import Report
 from ha.cib.language.node_names import node_key
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.plan.model import Step
+from ha.client.process.clock import wait_while
 from ha.client.proposals import enumerate_names
 from ha.pe.model.cluster import Cluster
 

@@ -25,7 +25,6 @@ from ha.admin.command_names import Installation
 from ha.admin.kit import systemd
 from ha.admin.kit.cib_text import parsed, view
 from ha.admin.kit.programs import TIMEOUT_S
-from ha.admin.kit.progress import wait_while
 from ha.admin.kit.server import Server, load_record, store_record
 from ha.admin.kit.systemd import HEARTBEAT, PACEMAKER
 from ha.cib.io import history
@@ -33,7 +32,7 @@ from ha.cib.io.pacemaker_folder import FOLDER
 from ha.client import remote_nodes
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.process.clock import Clock
+from ha.client.process.clock import Clock, wait_while
 from ha.lib import whole_file
 from ha.lib.environment.files import read_environment
 from ha.lib.environment.settings import START_STATE, value_of

@@ -28,11 +28,12 @@ from typing import TextIO
 import msgspec
 
 from ha.admin.kit.peers import on_each, refuse, require_reachable
-from ha.admin.kit.progress import Report, wait_while
+from ha.admin.kit.progress import Report
 from ha.admin.kit.server import FOLDER, lock_folder
 from ha.admin.kit.shell import REACH_TIMEOUT_S, Shell, last_line
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.process.clock import wait_while
 
 LOCK, COMMAND_LOCK, OUTPUT = f"{FOLDER}/roll.lock", f"{FOLDER}/command.lock", f"{FOLDER}/output"
 """The last two belong to the operator's command in a roll, which outlives the roll."""

@@ -1,32 +1,21 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Waits for a step, and reports a command that has not finished."""
+"""Reports the steps of a command, and a command that has not finished."""
 
 from __future__ import annotations
 
 import contextlib
-import time
 from collections.abc import Callable, Iterator
-from typing import TypeAlias, TypeVar
+from typing import TypeAlias
 
 from ha.client.errors import ClientError, caused_by
 from ha.client.exit_codes import Exit
-from ha.client.process.clock import Clock
 
-T = TypeVar("T")
 Report: TypeAlias = Callable[[str], None]
 """Shows the operator a line of progress."""
 
 
 def silent(_text: str) -> None:
     """A Report that shows nothing."""
-
-
-def wait_while(obstacle: Callable[[], T], timeout_s: float, poll_s: float = 0.1, clock: Clock = time) -> T:
-    """Call `obstacle` until its result is false or the time is up, and at least once. Return the last result."""
-    deadline = clock.monotonic() + timeout_s
-    while (found := obstacle()) and clock.monotonic() < deadline:
-        clock.sleep(poll_s)
-    return found
 
 
 @contextlib.contextmanager

@@ -8,7 +8,7 @@ entry in the CIB beforehand, for which the cluster would fence it.
 from __future__ import annotations
 
 from ha.admin.kit.peers import Peers, refuse
-from ha.admin.kit.progress import Report, wait_while
+from ha.admin.kit.progress import Report
 from ha.admin.kit.shell import REACH_TIMEOUT_S, Shell
 from ha.admin.node_copy.model import NodeCopy
 from ha.admin.nodes import requests
@@ -18,6 +18,7 @@ from ha.admin.nodes.situation import Situation
 from ha.client.check.fence_traps import outlets_shared_with
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.process.clock import wait_while
 from ha.client.proposals import Result
 
 POLL_S = 1

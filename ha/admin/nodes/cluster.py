@@ -10,7 +10,6 @@ from lxml import etree
 
 from ha.admin import starting
 from ha.admin.backup import stored_state
-from ha.admin.kit.progress import wait_while
 from ha.admin.nodes.facts import Facts
 from ha.admin.roll.cluster import LiveCluster as RollCluster
 from ha.admin.rotation.steps import why_no_rotation
@@ -24,6 +23,7 @@ from ha.client.exit_codes import Exit
 from ha.client.fence_state.prediction import Fencer
 from ha.client.fencing import requests as fencing
 from ha.client.outages.assessing import assess
+from ha.client.process.clock import wait_while
 from ha.client.proposals import Proposal, Result, commit, read_cluster
 from ha.client.source import cluster_layer
 from ha.client.source.arbiter import device_obstacle

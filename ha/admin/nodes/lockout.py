@@ -3,12 +3,13 @@
 
 from __future__ import annotations
 
-from ha.admin.kit.progress import Report, wait_while
+from ha.admin.kit.progress import Report
 from ha.admin.kit.shell import Shell
 from ha.admin.nodes.cluster import LiveCluster
 from ha.admin.nodes.situation import Situation, find_situation, try_login
 from ha.admin.rotation.steps import rotate
 from ha.client.errors import ClientError
+from ha.client.process.clock import wait_while
 
 REJOIN_S = 60
 

@@ -10,7 +10,6 @@ from typing import Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ha.admin.kit.progress import wait_while
 from ha.admin.roll.cluster import LiveCluster
 from ha.admin.roll.findings import Findings
 from ha.admin.roll.hosts import Hosts
@@ -55,6 +54,10 @@ def objection_to(absences: Mapping[str, Absence], job: Job) -> ClientError | Non
     """Return why the job may not put one of these nodes into standby, or None."""
     if lines := describe_obstacles(absences):
         return ClientError(Exit.UNSAFE, "\n".join(lines))
+    unfenceable = [f"while {node} reboots, {text}" for node, each in absences.items() for text in each.unfenceable]
+    if unfenceable and job.reboot and not job.force:
+        remedy = "First add a fence device that the other nodes can use, or add --force."
+        return ClientError(Exit.UNSAFE, "".join(f"{line}\n" for line in unfenceable), remedy)
     unknown = {node: each.unknown for node, each in absences.items() if each.unknown}
     if job.assume_promotion or not unknown:
         return None

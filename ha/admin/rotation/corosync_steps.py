@@ -20,7 +20,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ha.admin.kit.peers import Peers, on_each, require_reachable
-from ha.admin.kit.progress import Report, wait_while
+from ha.admin.kit.progress import Report
 from ha.admin.kit.shell import Shell
 from ha.admin.rotation import requests
 from ha.admin.rotation.offer import WINDOW_S
@@ -28,6 +28,7 @@ from ha.admin.rotation.requests import CorosyncState
 from ha.admin.setup import corosync
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.process.clock import wait_while
 
 JOIN_TIMEOUT_S = 60
 POLL_S = 0.5

@@ -10,12 +10,11 @@ import sys
 import syslog
 import time
 
-from ha.admin.kit.progress import wait_while
 from ha.admin.rotation.corosync import Corosync
 from ha.admin.rotation.node import Node
 from ha.admin.rotation.offer import Offers
 from ha.client.errors import ClientError
-from ha.client.process.clock import Clock
+from ha.client.process.clock import Clock, wait_while
 from ha.lib.saved_text import ConfigError
 from ha.root import Root
 

@@ -8,7 +8,6 @@ import time
 from collections.abc import Collection
 
 from ha.admin import keys
-from ha.admin.kit.progress import wait_while
 from ha.admin.kit.server import Server
 from ha.admin.rotation import requests
 from ha.admin.rotation.corosync import Corosync, require_key_reload
@@ -16,6 +15,7 @@ from ha.admin.rotation.offer import Offers
 from ha.admin.rotation.requests import ChangeKeys, CorosyncState, Keys, Numbers, Request
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.process.clock import wait_while
 from ha.client.source.cluster_layer import is_corosync
 from ha.client.source.workers import ask
 from ha.corosync.io import conf as corosync_conf

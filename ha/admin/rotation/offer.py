@@ -17,11 +17,11 @@ import time
 
 from msgspec import Struct
 
-from ha.admin.kit.progress import wait_while
 from ha.admin.kit.server import FOLDER, load_record, store_record
 from ha.admin.rotation.corosync import MESSAGES_PER_CHANGE, Corosync, Status
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.process.clock import wait_while
 from ha.root import Root
 
 WINDOW_S = 30

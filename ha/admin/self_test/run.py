@@ -9,7 +9,6 @@ from pathlib import Path
 import msgspec
 
 from ha.admin import starting
-from ha.admin.kit.progress import wait_while
 from ha.admin.nodes.cluster import LiveCluster
 from ha.admin.nodes.port_test import links_of
 from ha.admin.self_test import verdicts
@@ -17,6 +16,7 @@ from ha.admin.self_test.pair import Pair
 from ha.admin.self_test.requests import CLUSTER, UNIT
 from ha.admin.self_test.verdicts import Observations, Outcome, Result
 from ha.client.errors import ClientError
+from ha.client.process.clock import wait_while
 from ha.client.status.reading import read_status
 from ha.heartbeat.model.ha_cf import DEFAULT_PORT
 from ha.lib.errors import Error

@@ -11,7 +11,7 @@ import click
 from ha.admin import lifecycle
 from ha.admin.backup import destroying
 from ha.admin.kit.lock import ClusterLock, cluster_lock
-from ha.admin.kit.progress import unfinished, wait_while
+from ha.admin.kit.progress import unfinished
 from ha.admin.kit.shell import Shell
 from ha.admin.nodes.adding import Addition
 from ha.admin.nodes.admission import WAIVER
@@ -31,6 +31,7 @@ from ha.cli.render.problems import problem_lines
 from ha.cli.render.screen import standard_output
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.process.clock import wait_while
 from ha.client.proposals import Result
 from ha.client.status.model import Readiness, Status
 from ha.client.status.reading import read_status

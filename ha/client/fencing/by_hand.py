@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import time
 from typing import Literal
 
 from msgspec import Struct
@@ -12,6 +11,7 @@ from ha.cib.language.node_names import is_same_node, node_key
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.fencing import requests
+from ha.client.process.clock import wait_while
 from ha.client.proposals import read_cluster
 from ha.client.source.cluster_layer import current_view
 from ha.client.source.names import unknown_name
@@ -54,12 +54,12 @@ def target(root: Root, name: str, *, must_be_lost: bool = False) -> Target:
 
 def await_notice(root: Root, name: str) -> None:
     """Wait until the DC has recorded that a node is down. Until then it is idle, although the recovery is due."""
-    deadline = time.monotonic() + NOTICE_S
-    while time.monotonic() < deadline:
+
+    def is_unnoticed() -> bool:
         node = read_cluster(root).node(name)
-        if node is None or not (node.online or node.unclean):
-            return
-        time.sleep(POLL_S)
+        return node is not None and (node.online or node.unclean)
+
+    wait_while(is_unnoticed, NOTICE_S, POLL_S)
 
 
 def history(root: Root, name: str = "") -> list[FenceEvent]:

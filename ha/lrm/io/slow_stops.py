@@ -22,9 +22,14 @@ class StopWatch:
     """Accompanies one stop of a service, from its creation until `end`. No failure here fails the stop."""
 
     def __init__(
-        self, unit: str, timeout_ms: int, bus: SystemBus, drop_ins: Path, watcher: Watcher,
+        self,
+        unit: str,
+        timeout_ms: int,
+        bus: SystemBus,
+        drop_ins: Path,
+        watcher: Watcher,
         note: Callable[[Literal["warning"], str], None],
-    ) -> None:  # fmt: skip
+    ) -> None:
         self._unit = unit
         self._bus = bus
         self._drop_ins = drop_ins

@@ -8,11 +8,11 @@ from itertools import count
 import pytest
 
 from ha.admin.kit.peers import Peers
-from ha.admin.kit.progress import wait_while
 from ha.admin.rotation import guard, offer, requests
 from ha.admin.rotation.corosync import Corosync, Status
 from ha.admin.rotation.steps import why_no_rotation
 from ha.client.errors import ClientError
+from ha.client.process.clock import wait_while
 from tests.unit.rotation.machines import STALL_S, CorosyncCluster, HastyClock
 
 CONF = "/etc/corosync/corosync.conf"
