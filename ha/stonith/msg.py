@@ -48,6 +48,8 @@ class Race(msgspec.Struct, frozen=True, kw_only=True):
     """This node could not run the peer's services."""
     is_peer_older: bool = False
     """The peer runs release 0.5.0."""
+    retry_after_ms: int | None = None
+    """If an attempt has failed: the time since the peer was lost."""
 
     @property
     def gives_way(self) -> bool:

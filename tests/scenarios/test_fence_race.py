@@ -70,3 +70,16 @@ def test_a_node_that_has_just_joined_does_not_win(delay_ms):
     assert pair.world.run_while(lambda: membership.members == ("n2",), 20_000, poll_ms=1)
     pair.world.run_for(delay_ms)
     assert survivors(pair) == ["n2"]
+
+
+@pytest.mark.heavy_repeats
+@pytest.mark.parametrize("outage_s", [5, 15, 30, 45, 70, 130])
+def test_one_node_survives_if_the_switch_returns_during_the_split(outage_s):
+    pair = Pair(SWITCH, *service("a", "n2"))
+    pair.break_switch(SwitchFault("fails"))
+    pair.cut("n1", "n2")
+    pair.run(outage_s)
+    pair.world.switch.faults[:] = [SwitchFault("queued", extra_ms=6_000)]
+    assert pair.world.run_while(lambda: len(pair.powered()) == 2, 90_000, poll_ms=100)
+    pair.run(8)
+    assert len(pair.powered()) == 1

@@ -146,7 +146,7 @@ def test_a_failed_attempt_refuses_changes_until_the_next_one(layer):
     pair.behave()
     pair.break_switch(slow(5))
     pair.run(2)
-    assert pair.value() == "" and pair.await_outcome(pair.set(3), 10).outcome == "committed"
+    assert pair.value() == "" and pair.await_outcome(pair.set(3), 30).outcome == "committed"
 
 
 def test_a_change_that_the_peer_may_have_is_not_called_refused(is_dc):

@@ -13,6 +13,9 @@ Rule. The nodes take turns that are at least the lead apart, and no turn can be 
 
 So the leader alone decides who wins, and the other node needs to know nothing of that decision.
 
+If the device is out of reach, both nodes retry, and it may return at any moment. So they go on taking turns, which each
+counts from its loss of the peer. The leader has the even ones, and the other node the odd ones.
+
 A peer of release 0.5.0 knows no turns. This node goes after the latest time at which that peer may begin, unless the
 configured delays alone hold the peer back for the whole lead. The exception is a node that is the DC of such a peer. It
 has that role only while the peer joins, leaves or fails, and then nothing would run if the peer won.
@@ -65,9 +68,15 @@ def race_wait_ms(race: Race, own: Delays, peer: Delays) -> int:
         return _wait_for_older_peer_ms(race, own, peer)
     is_even = own.longest_ms == peer.longest_ms
     turn_ms = race.lead_ms + max(own.longest_ms, peer.longest_ms) - min(own.shortest_ms, peer.shortest_ms)
-    if is_even and race.role == "unsettled":
-        return max(turn_ms, race.priority_delay_ms) + (2 if race.has_first_name else 3) * turn_ms
+    is_unsettled = is_even and race.role == "unsettled"
     is_leader = race.role == "dc" if is_even else own.longest_ms < peer.longest_ms
+    if race.retry_after_ms is not None:
+        goes_first = race.has_first_name if is_unsettled else is_leader
+        start_ms = race.priority_delay_ms + min(own.shortest_ms, peer.shortest_ms)
+        wait_ms = start_ms + (2 if goes_first else 3) * turn_ms - race.retry_after_ms - own.shortest_ms
+        return wait_ms if wait_ms >= 0 else wait_ms % (2 * turn_ms)
+    if is_unsettled:
+        return max(turn_ms, race.priority_delay_ms) + (2 if race.has_first_name else 3) * turn_ms
     if not is_leader:
         priority_ms = race.priority_delay_ms if race.priority == "lower" else 0
         return max(_wait_behind_ms(peer.longest_ms, own, race), priority_ms)

@@ -41,6 +41,22 @@ def test_no_two_calls_are_closer_than_the_lead(priority_delay_ms):
             assert gap >= LEAD_MS, (own, peer, mine, theirs)
 
 
+@pytest.mark.parametrize("priority_delay_ms", [0, 2_000, 60_000])
+@pytest.mark.parametrize("roles", [("dc", "follower"), ("follower", "dc"), ("unsettled", "unsettled")])
+def test_nor_is_a_retry_closer_to_any_call_of_the_peer(priority_delay_ms, roles):
+    def retries(own, peer, **beliefs):
+        for after_ms in range(0, 200_000, 7_000):
+            earliest_ms, latest_ms = calls(own, peer, retry_after_ms=after_ms, **beliefs)
+            yield after_ms + earliest_ms, after_ms + latest_ms
+
+    mine, theirs = ({"role": role, "priority_delay_ms": priority_delay_ms} for role in roles)
+    firsts = [each for each in beliefs(priority_delay_ms) if each["role"] == roles[1] != "unsettled"]
+    for own, peer in product(DELAYS, DELAYS):
+        of_peer = {*retries(peer, own, **theirs), *(calls(peer, own, **each) for each in firsts)}
+        for retry, call in product(set(retries(own, peer, has_first_name=True, **mine)), of_peer):
+            assert gap_ms(retry, call) >= LEAD_MS, (own, peer, retry, call)
+
+
 @pytest.mark.parametrize("priority_delay_ms", [0, 2_000, 15_000])
 def test_no_call_is_closer_than_the_lead_to_that_of_an_older_peer(priority_delay_ms):
     for own, peer, mine in product(DELAYS, DELAYS, beliefs(priority_delay_ms)):
@@ -60,6 +76,8 @@ def test_no_call_is_closer_than_the_lead_to_that_of_an_older_peer(priority_delay
         (NONE, NONE, {"role": "dc"}, 0),
         (NONE, NONE, {"role": "follower"}, 10_000),
         (NONE, NONE, {"role": "dc", "is_unfit": True}, 20_000),
+        (NONE, NONE, {"role": "dc", "retry_after_ms": 1_000}, 19_000),
+        (NONE, NONE, {"role": "follower", "retry_after_ms": 65_000}, 5_000),
         (NONE, DELAYS[1], {"role": "follower"}, 0),
         (DELAYS[1], NONE, {"role": "dc"}, 10_000),
         (DELAYS[3], NONE, {"role": "dc"}, 15_000),

@@ -252,7 +252,7 @@ class Fencing:
         for node in sorted(self._losses.by_node):
             self._fence_if_peer(node)
 
-    def _fence_if_peer(self, node: str) -> None:
+    def _fence_if_peer(self, node: str, *, is_retry: bool = False) -> None:
         if not self._must_fence_for_quorum(node):
             return
         configuration = self._configuration.current
@@ -265,6 +265,8 @@ class Fencing:
         kind = configuration.options.fencing_action
         cause = "the peer of a two-node cluster is lost"
         race, timeout_ms = self._race_with(node), configuration.fencing_timeout_ms
+        if is_retry:
+            race = replace(race, retry_after_ms=self._context.now - self._losses.by_node[node].since)
         # There is no race with a peer that its device has reported as off, or that the arbiter has not chosen.
         if self._losses.by_node[node].early_ms > 0 or self._membership.is_chosen_by_arbiter:
             self._request(
@@ -321,7 +323,7 @@ class Fencing:
             return
         attempts = self.failed_attempts.pop(node)
         if node in self._losses.by_node:
-            self._fence_if_peer(node)
+            self._fence_if_peer(node, is_retry=True)
             self.failed_attempts[node] = attempts
 
     def close(self) -> None:
