@@ -19,7 +19,6 @@ from ha.haresources.model.hold import ALL
 from ha.haresources.model.settings import Settings
 from ha.lib.machine import Fence, Outbox
 
-RETRY_MS = 10_000
 GRACE = "grace"
 
 
@@ -94,8 +93,8 @@ class LostPeer:
             self._outbox.log("notice", f"node {peer} was fenced, but has rejoined since")
             self.recover()
         else:
-            self._outbox.log("error", f"cannot fence node {peer}: {end.text}; retrying in {RETRY_MS} ms")
-            self._outbox.arm_in(FENCE_AGAIN, RETRY_MS)
+            wait_ms = self._peer.schedule_retry()
+            self._outbox.log("error", f"cannot fence node {peer}: {end.text}; retrying in {wait_ms} ms")
 
     def on_confirmed_dead(self) -> str:
         """Take over on an operator's confirmation that the peer is down. Return the reason for refusing, or ""."""

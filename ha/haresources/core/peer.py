@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from ha.haresources.model.hold import ALL, LOCAL, NOTHING, WORDS, Hold
 from ha.haresources.model.settings import Settings
 from ha.heartbeat.msg import NodeState, NodeStatus
-from ha.lib.machine import Outbox
+from ha.lib.machine import Instant, Outbox
 
 FENCE_AGAIN = "fence-again"
 """The timer that starts or retries the recovery of a lost peer (`lost_peer`)."""
@@ -38,6 +38,7 @@ class Peer:
         """The peer has sent `starting`. An unstable Heartbeat 3.0.6 that has not is releasing groups to shut down."""
         self.file_digest = ""
         """The digest of the peer's haresources file, as last reported or saved. Heartbeat 3.0.6 reports none."""
+        self._first_turn_at: Instant = 0
 
     @property
     def alive(self) -> bool:
@@ -90,4 +91,12 @@ class Peer:
         """Arm the timer after which the lost peer is fenced or otherwise recovered."""
         settings = self._settings
         race_ms = FENCE_RACE_DELAY_MS if settings.devices and settings.node > settings.peer else 0
-        self._outbox.arm_in(FENCE_AGAIN, RECOVERY_DELAY_MS + race_ms)
+        self._first_turn_at = self._outbox.now + RECOVERY_DELAY_MS + race_ms
+        self._outbox.arm_at(FENCE_AGAIN, self._first_turn_at)
+
+    def schedule_retry(self) -> int:
+        """Arm the timer for this node's next turn to fence, and return the wait. The peer has the turns in between."""
+        period_ms = 2 * FENCE_RACE_DELAY_MS
+        wait_ms = period_ms - (self._outbox.now - self._first_turn_at) % period_ms
+        self._outbox.arm_in(FENCE_AGAIN, wait_ms)
+        return wait_ms

@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+from itertools import pairwise
+
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -91,6 +93,20 @@ def test_a_lost_node_is_fenced_before_its_groups_start() -> None:
     world.run(3_000)
     assert [node.name for node in world.nodes.values() if node.up] == ["alpha"], "the first node by name fences first"
     assert world.where() == ALL_ON_ALPHA
+
+
+def test_the_nodes_take_turns_while_the_fence_device_fails(monkeypatch) -> None:
+    world, calls = started(), []
+
+    def fail(node, operation, target, life):
+        calls.append((world.now, node.name))
+        world.at(3_000, lambda: world.step(node, Finished(operation, FenceEnd(False))))
+
+    monkeypatch.setattr(world, "_fence", fail)
+    world.cut_network(True)
+    world.run(60_000)
+    assert [name for _, name in calls] == ["alpha", "beta"] * 3
+    assert all(later - earlier > 9_000 for (earlier, _), (later, _) in pairwise(calls))
 
 
 def test_without_fencing_a_lost_node_keeps_its_groups_until_an_operator_confirms() -> None:
