@@ -31,9 +31,14 @@ class OperationDefaults:
         Rules are evaluated for a fixed time, so that a file gives the same configuration whenever it is applied.
         """
         given = RuleInput(
-            0, self._resolve, standard=agent.agent_class, provider=agent.provider or None, agent=agent.type,
-            op_name=op.attributes.get("name"), op_interval_ms=interval_ms(op.attributes.get("interval")),
-        )  # fmt: skip
+            0,
+            self._resolve,
+            standard=agent.agent_class,
+            provider=agent.provider or None,
+            agent=agent.type,
+            op_name=op.attributes.get("name"),
+            op_interval_ms=interval_ms(op.attributes.get("interval")),
+        )
         values: dict[str, str] = {}
         for section in self._sections:
             read_sets(section, "meta_attributes", given, values)

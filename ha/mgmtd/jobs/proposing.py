@@ -58,9 +58,12 @@ def restart(root: Root, name: str, node: str | None) -> Intent:
     proposal = replace(proposal, plan=replace(proposal.plan, forecast=None))
     note = "Then this change is undone, and the stopped resources start again."
     return Intent(
-        proposal, (note,), lambda: resources.restart(root, name, node, wait=False, force=True), awaits_stop=True,
+        proposal,
+        (note,),
+        lambda: resources.restart(root, name, node, wait=False, force=True),
+        awaits_stop=True,
         assessment=resources.assess_restart(root, name, node),
-    )  # fmt: skip
+    )
 
 
 def cleanup(root: Root, name: str, node: str | None) -> Intent:
