@@ -105,6 +105,10 @@ class DeviceResources:
                 self._answer(message, rc, reason=describe_failure(failure))
 
         device = Device(message.device, message.agent, message.parameters)
+        for target in sorted(self._registry.configuration.targets):
+            if shared := self._registry.shared_outlet(device, target):
+                self._answer(message, NOT_CONFIGURED, reason=str(shared))
+                return
         test = DeviceTestRun(self._outbox, self._cluster, self._registry, self._executor, device, on_end)
         test.begin_within(message.timeout_ms)
 

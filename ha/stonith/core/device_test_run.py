@@ -102,11 +102,7 @@ class DeviceTestRun:
         registry = self._registry
         if registry.reach(device, target) is False:
             return False
-        if not device.fixed_outlet(registry.metadata(device.agent)):
-            return True
-        if levels := registry.configuration.levels_of(target):
-            return any(device.id in each for each in levels)
-        return bool(registry.users(device, target)) or len(registry.configuration.targets) < 2
+        return not device.fixed_outlet(registry.metadata(device.agent)) or registry.is_used_for(device, target)
 
     def _call(self, action: str, target: str) -> None:
         device, fencing_ms = self.device, self._registry.configuration.options.timeout_ms

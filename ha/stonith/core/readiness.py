@@ -12,7 +12,6 @@ from ha.stonith.core.registry import Registry
 from ha.stonith.model.fence_devices import NO_REMOTE_SBD
 from ha.stonith.model.plan import fencing_ends_machine, make_plan, sbd_devices_for
 from ha.stonith.model.sbd import remedy, sbd_devices
-from ha.stonith.model.shared_outlets import map_remedy
 from ha.stonith.model.watchdog_reliance import NEEDS_QUORUM, why_no_peer_relies
 from ha.stonith.msg import DeviceDrill, Finding, NodeFencing
 
@@ -98,7 +97,7 @@ def _node_findings(registry: Registry, node: str, members: tuple[str, ...], unus
             device = registry.device(name)
             if device is not None and (shared := registry.shared_outlet(device, node)):
                 what = f"{name} cannot fence {node}: {shared}"
-                yield Finding(what, map_remedy(name), node=node, device=name, shared_outlet=True)
+                yield Finding(what, shared.remedy(name), node=node, device=name, shared_outlet=True)
             others = [member for member in members if member != node]
             if device is not None and others and not any(device.may_run_on(member) for member in others):
                 yield Finding(f"no other member may use {name} to fence {node}",

@@ -14,7 +14,7 @@ from ha.stonith.model.execution import FenceMetadata
 from ha.stonith.model.fence_race import Delays, delays_for
 from ha.stonith.model.sbd import uses_sbd
 from ha.stonith.model.sbd_coverage import SbdCoverage
-from ha.stonith.model.shared_outlets import SharedOutlet, shared_outlets
+from ha.stonith.model.shared_outlets import SharedOutlet, shared_outlets, shared_plug
 from ha.stonith.model.watchdog_reliance import why_no_peer_relies
 from ha.stonith.msg import FenceAction
 
@@ -70,13 +70,23 @@ class FenceDevices:
         return self._sbd.objection(device, target, has_run=has_run)
 
     def shared_outlet(self, device: Device, target: str) -> SharedOutlet | None:
-        """Return an outlet of the target that the device's map also gives to another node.
+        """Return an outlet of the target that the device also gives to another node.
 
         For sbd, a node that has reported its slot does not count, because the report shows which message resets it.
         """
         known = self._sbd.slots() if uses_sbd(device) else {}
         nodes = {target, *self.configuration.targets.difference(known)}
-        return next((each for each in shared_outlets(device, nodes) if target in each.nodes), None)
+        shared = shared_outlets(device, nodes)
+        if not uses_sbd(device):
+            plugged = shared_plug(device, self.metadata(device.agent), nodes)
+            shared += (each for each in plugged if all(self.is_used_for(device, node) for node in each.nodes))
+        return next((each for each in shared if target in each.nodes), None)
+
+    def is_used_for(self, device: Device, target: str) -> bool:
+        """Return False if the target's levels or the device's constraints keep the device from ever fencing it."""
+        if levels := self.configuration.levels_of(target):
+            return any(device.id in each for each in levels)
+        return bool(self.users(device, target)) or len(self.configuration.targets) < 2
 
     def self_fencing_ms(self, device_id: str, target: str) -> int:
         """Return the time that the target's watchdog needs to reset it after its loss.

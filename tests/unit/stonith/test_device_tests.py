@@ -417,3 +417,10 @@ def test_a_validation_tests_the_given_parameters_in_time_and_keeps_no_result(beh
     (answer,) = world.nodes["n1"].lrmd
     assert answer.rc == rc and answer.exit_reason.endswith(reason)
     assert status(world).drills == []
+
+
+def test_a_validation_fails_for_a_port_that_overrides_the_map():
+    world = World(MAPPED, behave=pdu())
+    world.nodes["n1"].device("validate-all", "v", "pdu", pcmk_host_map="n1:1;n2:2;n3:3", port="1")
+    (answer,) = world.nodes["n1"].lrmd
+    assert (answer.rc, answer.exit_reason) == (6, "port gives n1 and n2 the outlet 1")

@@ -65,6 +65,31 @@ def test_the_device_still_fences_the_other_nodes_and_another_device_takes_its_pl
     assert world.called() == ["n2: pdu reboot n1", "n2: spare reboot n3"]
 
 
+@pytest.mark.parametrize("name", ["plug", "port"])
+def test_a_fixed_plug_is_not_switched_for_several_nodes(name):
+    world = World(primitive("pdu", pcmk_host_map="n1:1;n2:2;n3:3", **{name: "1"}))
+    world.nodes["n2"].fences("n3")
+    world.advance(5_000)
+    (result,) = world.nodes["n2"].fenced()
+    assert f"{name} gives n1 and n3 the outlet 1" in result.reason and world.called() == []
+    assert all(each.remedy.startswith(f"remove {name}") for each in status(world).findings if each.shared_outlet)
+
+
+@pytest.mark.parametrize(
+    "limit",
+    [
+        {"constraints": '<rsc_location id="l" rsc="pdu" node="n1" score="-INFINITY"/>'},
+        {"topology": '<fencing-level id="l" index="1" target="n2" devices="spare"/>'},
+    ],
+)
+def test_unless_it_is_used_for_only_one_of_them(limit):
+    devices = primitive("pdu", pcmk_host_list="n1 n2", plug="1") + primitive("spare", pcmk_host_list="n2")
+    world = World(devices, ("n1", "n2"), **limit)
+    world.nodes["n2"].fences("n1")
+    world.advance(5_000)
+    assert world.called() == ["n2: pdu reboot n1"]
+
+
 def test_a_node_with_a_shared_key_is_still_unfenced():
     meta = pairs("meta_attributes", "pdu", {"provides": "unfencing"})
     world = World(SHARED.replace("</primitive>", f"{meta}</primitive>"))
