@@ -11,7 +11,7 @@ from jeepney.io.blocking import DBusConnection, open_dbus_connection
 from jeepney.wrappers import unwrap_msg
 
 from ha.config.agent_metadata import AgentError
-from ha.lrm.model.stop_limits import DROP_IN_NAME
+from ha.lrm.model.stop_limits import DROP_IN_NAME, MIN_EXTENSIBLE_MS
 
 TIMEOUT_S = 5
 _SYSTEMD = "org.freedesktop.systemd1"
@@ -53,4 +53,5 @@ def _read_limit_ms(connection: DBusConnection, service: str) -> int:
     limit_us = get("Service", "TimeoutStopUSec")
     if any(PurePosixPath(each).name == DROP_IN_NAME for each in get("Unit", "DropInPaths")):
         raise AgentError("the cluster has lowered it for a stop")
-    return int(limit_us) // 1000
+    is_extensible = get("Service", "Type").startswith("notify")
+    return max(int(limit_us) // 1000, MIN_EXTENSIBLE_MS if is_extensible else 0)

@@ -19,6 +19,8 @@ DROP_IN_NAME = "zz-heartbeat-stop.conf"
 """It exists only at the end of a slow stop, and must follow override.conf of `systemctl edit`."""
 MARGIN_S = 10
 MAX_ADVISED_S = 300
+MIN_EXTENSIBLE_MS = 90_000
+"""The least limit that counts for a unit of Type=notify, which may ask systemd for more time than it has."""
 MAX_RESERVE_MS = 8_000
 """It is below MARGIN_S, so that a stop with the advised timeout gets all of the unit's own limit."""
 RESERVED_PHASES = 5
@@ -44,4 +46,4 @@ def lowering_for(timeout_ms: int) -> Lowering:
 
 def drop_in_text(unit: str, limit_ms: int) -> str:
     header = f"# Written by Heartbeat because the stop of {unit} is about to time out; removed when it ends.\n"
-    return f"{header}[Service]\nTimeoutStopSec={limit_ms}ms\n"
+    return f"{header}[Service]\nTimeoutStopSec={limit_ms}ms\nTimeoutAbortSec={limit_ms}ms\n"

@@ -137,7 +137,14 @@ def test_ordinary_units_stop(node, systemd, settings, survives):
 HANGS = "/bin/sleep 1000"
 
 
-@pytest.mark.parametrize("settings", ["", f"ExecStop={HANGS}\nExecStopPost={HANGS}\nTimeoutStopSec=infinity"])
+@pytest.mark.parametrize(
+    "settings",
+    [
+        "",
+        f"ExecStop={HANGS}\nExecStopPost={HANGS}\nTimeoutStopSec=infinity",
+        "TimeoutStopFailureMode=abort\nWatchdogSignal=SIGTERM\nTimeoutAbortSec=60",
+    ],
+)
 def test_systemd_kills_a_unit_before_its_stop_times_out(node, systemd, drop_ins, settings):
     """The cluster has not started the unit, so it has no drop-in yet."""
     service = add_script(systemd, IGNORES_TERM, settings)
@@ -174,6 +181,8 @@ def test_the_advice_follows_the_limit_in_effect_but_not_our_drop_in(node, system
     (drop_ins / "edited.service.d").mkdir()
     (drop_ins / "edited.service.d/override.conf").write_text("[Service]\nTimeoutStopSec=3min\n")
     assert [advice(name) for name in ("usual", "short", "endless", "edited")] == ["100s", "12s", "300s", "190s"]
+    (drop_ins / "extensible.service").write_text(f"[Service]\nType=notify\n{SLEEP}\nTimeoutStopSec=5s\n")
+    assert advice("extensible") == "100s"
     write_stop_limit(drop_ins, "edited.service", 1_000)
     systemd.call("Reload")
     assert isinstance(installed_catalog(node.root).stop_limit_ms(Agent("systemd", "", "edited")), AgentError)
