@@ -215,7 +215,8 @@ def commit(
     if not force:
         (assessed or assess(root, proposal.plan, transient=proposal.transient, will_write=True)).enforce()
     wait = wait and changes.is_live()
-    former = placements_of(read_cluster(root)) if wait else {}
+    earlier = read_cluster(root) if wait else None
+    former = {} if earlier is None else placements_of(earlier)
     if before is not None:
         before()
     first = proposal
@@ -242,7 +243,7 @@ def commit(
     with ended_afterwards(root, proposal.move if wait else None, timeout_s) as kept:
         if action is not None:
             action()
-        if not wait:
+        if earlier is None:
             return Result(plan=replanned)
         outcome = changes.wait(root, proposal.plan, timeout_s=timeout_s, on_progress=on_progress)
     cluster = read_cluster(root)
@@ -257,7 +258,8 @@ def commit(
     in_doubt = {each.xml_id for each in view.primitives(cluster.resources) if each.active and each.failed}
     changed = tuple(each for each in placements if each.before != each.after and each.resource not in in_doubt)
     remedies = tuple(filter(None, failures.values()))
-    return Result(changed, tuple(failures), outcome.stopped, (*kept, *outcome.notes), replanned, remedies)
+    notes = (*_failed_stops(earlier, cluster), *kept, *outcome.notes)
+    return Result(changed, tuple(failures), outcome.stopped, notes, replanned, remedies)
 
 
 def readable_configuration(cib: Element) -> Element:
@@ -277,6 +279,14 @@ def enumerate_names(names: Iterable[str]) -> str:
     return listed(names, MAX_NAMED)
 
 
+def _failed_stops(earlier: Cluster, cluster: Cluster) -> Iterator[str]:
+    """Yield a sentence for each stop that has got its node fenced since `earlier`. That has erased its result."""
+    for node in cluster.nodes:
+        known = earlier.node(node.name)
+        for name in sorted(node.stop_bans.keys() - (known.stop_bans if known else ())):
+            yield f"{node.name} is fenced, because the stop of {name} has failed there; see ha timeline"
+
+
 def _misses(goal: Goal, cluster: Cluster, hidden: frozenset[str]) -> Iterator[Error]:
     """Yield an error if the goal is not reached, and before it the failed operations that explain that."""
     where = f" on {goal.node}" if goal.node else ""
@@ -294,6 +304,7 @@ def _misses(goal: Goal, cluster: Cluster, hidden: frozenset[str]) -> Iterator[Er
         and (each.orig_role is Role.PROMOTED or not needs_promotion)
     }
     if goal.state in ("running", "promoted"):
+        present &= {each.xml_id for each in parts if each.active and not (each.blocked and each.failed)}
         present |= hidden
         wrong = [each.xml_id for each in parts if each.xml_id not in present and not view.disabled(each)]
         text = f"not {goal.state}{where}"

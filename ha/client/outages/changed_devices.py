@@ -68,8 +68,10 @@ class DeviceTrials:
         failures = []
         for node in testers:
             test = self._test(part, node)
-            if test.result != "failed":
-                return self._unknown(device, test.reason) if test.result == "skipped" else ""
+            if test.result == "skipped":
+                return self._unknown(device, f"{node.name} does not answer, or runs an earlier release")
+            if test.result == "ok":
+                return ""
             failures.append(test)
         mildest = min(failures, key=_severity)
         if (old := self._old.get(device.id)) is not None:
@@ -90,7 +92,7 @@ class DeviceTrials:
             time.sleep(POLL_S)
             if result := next((each for each in members.fetch() if each.action == VALIDATE), None):
                 return result
-        return Action(VALIDATE, part.xml_id, node.name, "skipped", f"{node.name} has not answered")
+        return Action(VALIDATE, part.xml_id, node.name, "skipped")
 
 
 def _severity(test: Action) -> int:

@@ -81,6 +81,8 @@ class Planner:
         edit, stop_first = self._edit(after, running)
         seen = predict(edit.cib, self._now_s)
         _require_stops(running, seen.steps)
+        if running:
+            _require_no_blocked_copy(self._view(self._text), running)
         shown = after if stop_first else parse_own(edit.cib, comments=True)
         differences = self._describe(self._before, shown) if edit.patch else ()
         return replace(self._plan(edit, stop_first, seen, writes=1), differences=differences)
@@ -207,4 +209,17 @@ def _require_stops(running: dict[str, list[str]], steps: Iterable[Step]) -> None
                 "unmanaged, in maintenance or blocked. ",
                 f"For details, run: ha explain {name}\n"
                 f"If it is blocked, and you are sure that nothing of it runs: ha resource delete {name} --abandon",
+            )
+
+
+def _require_no_blocked_copy(cluster: Cluster, deleted: Collection[str]) -> None:
+    """Fail if one of these running resources is blocked on a standby. Its deletion would stop it, and never end."""
+    for stray in cluster.strays:
+        name, node = stray.resource.xml_id, stray.node.name
+        if stray.is_blocked and name in deleted:
+            raise PlanError(
+                Exit.UNSAFE,
+                f"cannot delete {name}: it is blocked on {node}, where its stop has failed. ",
+                f"Make sure that it does not run there. Then run: ha resource stop {name}, "
+                f"and: ha resource delete {name} --abandon",
             )

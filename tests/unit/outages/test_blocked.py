@@ -2,9 +2,10 @@
 """`web` runs on n1, and its stop has failed on one node, which is not fenced for that."""
 
 import pytest
+from lxml import etree
 
 from ha.admin import lifecycle, stopping_all
-from ha.cib.language.history import RESULT, SPARES_NODE
+from ha.cib.language.history import FIRST_STARTS, RESULT, SPARES_NODE
 from ha.cli.ha import cluster_stop
 from ha.client import nodes, resources
 from ha.client.check_trial import CheckReport
@@ -12,6 +13,7 @@ from ha.client.errors import ClientError
 from ha.client.outages import assessing
 from ha.client.outages.model import OutageRefused
 from ha.client.proposals import Result as Outcome
+from ha.client.proposals import commit
 from ha.client.trial import abandoning
 from ha.mgmtd.jobs import proposing
 from ha.pe.simulate.edited_cib import Result
@@ -107,3 +109,26 @@ def test_a_node_cannot_stop_while_its_resource_waits_for_a_blocked_dependant(sta
     (harm,) = assessing.assess(node.root, absent=["n2"]).harms
     assert (harm.code, harm.subjects) == ("node-fenced", ("n2",)) and "would wait for app" in harm.text
     assert harms(node, absent=["n3"]) == []
+
+
+def test_a_deletion_that_could_not_end_is_refused(start):
+    node = start(prepare=blocked_on("n3"))
+    with pytest.raises(ClientError, match=r"cannot delete web: it is blocked on n3.*--abandon"):
+        resources.delete(node.root, ["web"])
+
+
+def test_a_blocked_resource_does_not_count_as_started(start):
+    node = start(prepare=blocked_on("n1"))
+    assert "web is not running" in commit(node.root, resources.start(node.root, ["web"])).failures[-1]
+
+
+def test_a_command_says_that_its_stop_has_got_a_node_fenced(start):
+    node = start()
+
+    def record_ban():
+        cib = etree.fromstring(node.cib)
+        cib.find("status/node_state[@uname='n1']").set(FIRST_STARTS, "!web=1")
+        node.cib = etree.tostring(cib)
+
+    result = commit(node.root, resources.stop(node.root, ["web"]), action=record_ban)
+    assert result.notes[0].startswith("n1 is fenced, because the stop of web has failed there")
