@@ -35,7 +35,7 @@ def test_an_option_that_would_not_count_is_refused(line, option):
 @pytest.mark.parametrize("line", [
     "cluster roll -- patch --dry-run --help",
     "cluster roll --reboot apt-get --yes -y upgrade",
-    "cluster roll --dry-run patch --force",
+    "cluster roll --dry-run patch --reverse",
     "cluster roll --ready=--reboot",
     "supervisorctl tail -f lrmd",
     "plan --all crm_resource --cleanup",
