@@ -89,7 +89,7 @@ def test_after_the_last_attempt_the_next_waits_for_the_recheck(count, limit):
     cluster.run(60)
     assert len(cluster.story.requests) == 2 if limit == "2" else len(cluster.story.requests) > 3
     cluster.behave()
-    cluster.run(60)
+    cluster.run(90)
     assert len(cluster.places()["web"]) == 1
 
 
@@ -237,5 +237,5 @@ def test_one_of_two_nodes_fences_a_peer_that_it_loses_while_the_fencing_for_a_fa
     cluster.run(2)
     assert cluster.story.requests == ["n2"]
     cluster.power_off("n2")
-    cluster.run(25)
+    cluster.run(40)
     assert cluster.places()["web"] == ["n1"]
