@@ -33,3 +33,10 @@ def test_a_result_is_fetched_once_and_without_parameters():
     started = replace(result(""), parameters={"password": "p"})
     node.receive(LRMD, started, started, result("", replace(WEB, id="other")))
     assert (follow(node), follow(node)) == ([result("")], [])
+
+
+def test_a_trial_does_not_get_the_validation_of_another():
+    node = Follower(linked=False)
+    follow(node)
+    node.receive(LRMD, replace(result("", operation="validate-all"), user_data="trial other"))
+    assert follow(node) == []

@@ -57,6 +57,8 @@ class Trials:
         return TrialResults(request_id=request.request_id, results=oldest)
 
     def on_result(self, result: OperationResult) -> None:
-        for resources, results in self._trials.values():
-            if result.resource.id.partition(":")[0] in resources:
+        """Keep a result for the trials of its resource. That of a validation goes only to the trial that asked."""
+        for trial, (resources, results) in self._trials.items():
+            is_foreign = is_validation(result) and result.user_data != _KEY_PREFIX + trial
+            if result.resource.id.partition(":")[0] in resources and not is_foreign:
                 results.append(replace(result, parameters={}, meta={}))
