@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A mistaken parameter gets at most one node fenced, and `ha` warns before it restarts a resource with one."""
+"""A mistaken parameter gets at most one node fenced, and `ha` refuses one that would stop a service or fencing."""
 
 import pytest
 
@@ -47,3 +47,18 @@ def test_a_mistake_takes_down_no_more_than_itself(shared, layer):
 
         plan = cluster.run("n1", "ha resource set target tid=0 --dry-run")
         assert "rejects the new parameters on n2: invalid tid" in plan
+
+
+TYPOS = ("password=wrong", "ipport=24", "plug=1", "port=1", "pcmk_reboot_action=of", "'pcmk_host_map=n1:1;n2:7'")
+
+
+@pytest.mark.cluster(nodes=2)
+def test_a_typo_in_the_only_fence_device_is_refused(shared):
+    with shared as cluster:
+        good = "ha resource set power login_timeout=6 --dry-run"
+        for typo in TYPOS:
+            refusal, beside = cluster.run_on_all(
+                f"case $(hostname -s) in n1) ha resource set power {typo}; test $? = 107 ;; *) {good} ;; esac"
+            )
+            assert "n1, n2 could no longer be fenced" in refusal and "warning" not in beside
+        assert "Every node can be fenced" in cluster.run("n1", "ha fencing drill")

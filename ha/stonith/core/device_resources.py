@@ -105,12 +105,20 @@ class DeviceResources:
                 self._answer(message, rc, reason=describe_failure(failure))
 
         device = Device(message.device, message.agent, message.parameters)
-        for target in sorted(self._registry.configuration.targets):
-            if shared := self._registry.shared_outlet(device, target):
-                self._answer(message, NOT_CONFIGURED, reason=str(shared))
-                return
+        if mistake := self._mistake_in(device):
+            self._answer(message, NOT_CONFIGURED, reason=mistake)
+            return
         test = DeviceTestRun(self._outbox, self._cluster, self._registry, self._executor, device, on_end)
         test.begin_within(message.timeout_ms)
+
+    def _mistake_in(self, device: Device) -> str:
+        """Return what would keep the device from fencing although it passes a test, or ""."""
+        registry = self._registry
+        for target in sorted(registry.configuration.targets):
+            if shared := registry.shared_outlet(device, target):
+                return str(shared)
+        unknown = device.unknown_actions(registry.metadata(device.agent))
+        return f"{device.agent} has no action {unknown[0]!r}" if unknown else ""
 
     def _check_watchdog_option(self, message: DeviceOperation, *, register: bool) -> None:
         """Answer a start or monitor of fence_watchdog, which succeeds if stonith-watchdog-timeout is set.

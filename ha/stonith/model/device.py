@@ -175,6 +175,12 @@ class Device(Struct, frozen=True):
         ignored = [name for name in ("pcmk_off_action", "pcmk_reboot_action") if self._word(name) in harmless]
         return ignored if self._word("action") in {"", "reboot", *OFF_ACTIONS} else ["action", *ignored]
 
+    def unknown_actions(self, metadata: AgentCapabilities) -> list[str]:
+        """Return the configured names for a fencing's actions that the agent does not declare, as after a typo."""
+        names = (self.action_name(action) for action in ("reboot", "off", "on"))
+        known = {"reboot", *OFF_ACTIONS, *ON_ACTIONS, *metadata.actions}
+        return [name for name in names if metadata.known and name.strip('"').lower() not in known]
+
     def _word(self, name: str) -> str:
         """Return a parameter as the fence-agents library reads an action: without blanks, quotes and capitals."""
         return self.parameters.get(name, "").strip().strip('"').lower()

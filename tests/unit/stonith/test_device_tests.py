@@ -419,8 +419,16 @@ def test_a_validation_tests_the_given_parameters_in_time_and_keeps_no_result(beh
     assert status(world).drills == []
 
 
-def test_a_validation_fails_for_a_port_that_overrides_the_map():
+@pytest.mark.parametrize(
+    ("given", "expected"),
+    [
+        ({"port": "1"}, (6, "port gives n1 and n2 the outlet 1")),
+        ({"pcmk_reboot_action": "of"}, (6, "fence_test has no action 'of'")),
+        ({"pcmk_reboot_action": "Off"}, (0, "")),
+    ],
+)
+def test_a_validation_finds_mistakes_that_no_call_shows(given, expected):
     world = World(MAPPED, behave=pdu())
-    world.nodes["n1"].device("validate-all", "v", "pdu", pcmk_host_map="n1:1;n2:2;n3:3", port="1")
-    (answer,) = world.nodes["n1"].lrmd
-    assert (answer.rc, answer.exit_reason) == (6, "port gives n1 and n2 the outlet 1")
+    world.nodes["n1"].device("validate-all", "v", "pdu", pcmk_host_map="n1:1;n2:2;n3:3", **given)
+    world.advance(5_000)
+    assert [(each.rc, each.exit_reason) for each in world.nodes["n1"].lrmd] == [expected]
