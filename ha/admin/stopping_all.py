@@ -28,7 +28,7 @@ from ha.client.source.workers import require_running_cluster
 from ha.client.status.own_standby import has_transient_standby, nodes_in_stop_standby
 from ha.crm.model.status import xpath_literal
 from ha.pe.model.cluster import Cluster
-from ha.pe.view import is_there
+from ha.pe.view import is_there, present_members
 from ha.rmd.io.mode import haresources_mode
 from ha.root import Root
 
@@ -41,7 +41,7 @@ def propose_emptying(root: Root, *, everywhere: bool) -> Proposal:
     """Return the plan for the resources when this node, or every node, is in standby."""
     require_running_cluster("stopping the cluster")
     proposer = Proposer(root)
-    members = [each.name for each in proposer.editor.cluster.nodes if is_there(each) and not each.is_remote_kind]
+    members = [each.name for each in present_members(proposer.editor.cluster)]
     names = members if everywhere else [root.node_name()]
     transient = [TransientValue(name, "standby", "on") for name in names]
     return proposer.propose(*(Goal("stopped", node=name) for name in names), transient=transient)

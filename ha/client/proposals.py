@@ -304,7 +304,7 @@ def _misses(goal: Goal, cluster: Cluster, hidden: frozenset[str]) -> Iterator[Er
         and (each.orig_role is Role.PROMOTED or not needs_promotion)
     }
     if goal.state in ("running", "promoted"):
-        present &= {each.xml_id for each in parts if each.active and not (each.blocked and each.failed)}
+        present &= {each.xml_id for each in parts if each.active and not view.is_blocked_by_failure(each)}
         present |= hidden
         wrong = [each.xml_id for each in parts if each.xml_id not in present and not view.disabled(each)]
         text = f"not {goal.state}{where}"

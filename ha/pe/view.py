@@ -78,6 +78,11 @@ def is_there(node: Node) -> bool:
     return node.online and not node.is_unreachable and not is_reconnecting(node)
 
 
+def present_members(cluster: Cluster) -> list[Node]:
+    """Return the cluster nodes that `is_there` accepts. Remote and guest nodes are no members."""
+    return [node for node in cluster.nodes if is_there(node) and not node.is_remote_kind]
+
+
 def is_reconnecting(node: Node) -> bool:
     """Return True if a remote node has not answered the start of its connection. The scheduler counts it as online."""
     if node.remote is None or node.remote.pending_action != "start" or node.remote.pending_node is None:
@@ -164,6 +169,10 @@ def role_text(resource: Resource) -> str:
 
 def disabled(resource: Resource) -> bool:
     return is_disabled(resource) or (resource.parent is not None and disabled(resource.parent))
+
+
+def is_blocked_by_failure(resource: Resource) -> bool:
+    return resource.blocked and resource.failed
 
 
 def agent_name(resource: Resource) -> str:

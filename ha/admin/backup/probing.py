@@ -26,7 +26,7 @@ from ha.lrm.model.classes import CallError, Surroundings, call, ocf_code
 from ha.lrm.model.units import unit_name
 from ha.pe.core.configuration.operations import parameters
 from ha.pe.model.cluster import Candidate, Cluster, Resource
-from ha.pe.view import RC_WORDS, primitives
+from ha.pe.view import RC_WORDS, is_blocked_by_failure, primitives
 from ha.root import Root
 from ha.runner.places import agent_environment
 from ha.runner.secrets import SecretError, substitute
@@ -52,7 +52,7 @@ def not_stopped(root: Root, cluster: Cluster, name: str, *, is_running: bool) ->
             continue
         if node in resource.active and resource.removed:
             yield f"{instance} was deleted from the configuration without being stopped"
-        elif node in resource.active and is_running and resource.blocked and resource.failed:
+        elif node in resource.active and is_running and is_blocked_by_failure(resource):
             yield f"{instance} has failed and is blocked"
         elif not resource.removed and instance not in probed:
             probed.add(instance)

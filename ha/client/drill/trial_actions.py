@@ -49,7 +49,7 @@ class Members:
 
     def __init__(self, root: Root, cluster: Cluster, trial_id: str, primitives: tuple[str, ...]) -> None:
         self._root, self._trial_id, self._primitives = root, trial_id, primitives
-        self._nodes = [each.name for each in cluster.nodes if view.is_there(each) and not each.is_remote_kind]
+        self._nodes = [each.name for each in view.present_members(cluster)]
         reports = member_reports(root, list(map(node_key, self._nodes)))
         self.gaps: dict[str, str] = {name: gap for name in self._nodes if (gap := reports[node_key(name)].gap)}
         self._fetched: list[Action] = []

@@ -20,7 +20,7 @@ from ha.client.exit_codes import Exit
 from ha.lib.errors import Error
 from ha.pe.model.cluster import Node, Resource
 from ha.pe.model.operation_rules import DEFAULT_ON_FAIL, ON_FAIL_WHEN_ENABLED, TRIAL, guard_on_fail, has_guard
-from ha.pe.view import disabled, primitives, running_nodes, view_of
+from ha.pe.view import disabled, is_blocked_by_failure, primitives, running_nodes, view_of
 
 _ID_WORD = "guard"
 """Follows the resource's name in the id of an operation that only the guard needs."""
@@ -108,7 +108,7 @@ def blocked(parts: Iterable[Resource]) -> dict[str, Error]:
             _way_out(part.xml_id),
         )
         for part in parts
-        if part.blocked and part.failed and has_guard(part.operations)
+        if is_blocked_by_failure(part) and has_guard(part.operations)
     }
 
 

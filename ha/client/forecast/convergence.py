@@ -26,7 +26,7 @@ from ha.pe.core.placement.required_links import stranded
 from ha.pe.core.reading import read
 from ha.pe.model.cluster import Cluster, Node, Resource
 from ha.pe.simulate.edited_cib import EditedCib
-from ha.pe.view import is_there, primitives
+from ha.pe.view import is_there, present_members, primitives
 
 MAX_TRANSITIONS = 12
 ASSUMED_PROMOTION_SCORE = 5
@@ -141,7 +141,7 @@ class Simulator:
         self, cib: EditedCib, cluster: Cluster, graph: bytes, start: Elapsed, lost: Collection[str],
         fences: dict[str, Fence | Problem],
     ) -> list[Performed]:  # fmt: skip
-        members = [node.name for node in cluster.nodes if is_there(node) and not node.is_remote_kind]
+        members = [node.name for node in present_members(cluster)]
 
         @cache
         def predict(target: str) -> Fence | Problem:

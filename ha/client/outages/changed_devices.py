@@ -53,7 +53,7 @@ class DeviceTrials:
     def __init__(self, root: Root, present: Cluster, wanted: Cluster, with_new_secrets: Collection[str]) -> None:
         self._root, self._present, self._with_new_secrets = root, present, with_new_secrets
         self._old, self._new = ({part.xml_id: part for part in view.primitives(x.resources)} for x in (present, wanted))
-        self._members = [node for node in wanted.nodes if view.is_there(node) and not node.is_remote_kind]
+        self._members = view.present_members(wanted)
         self.gaps: list[str] = []
         """What could not be found out."""
 

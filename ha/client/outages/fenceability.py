@@ -10,7 +10,7 @@ from ha.client.fence_state.prediction import Fencer
 from ha.client.outages.model import Harm
 from ha.config.name_lists import listed
 from ha.pe.model.cluster import Cluster, Node
-from ha.pe.view import disabled, is_there
+from ha.pe.view import disabled, is_there, present_members
 
 
 def lost_fencing(
@@ -19,7 +19,7 @@ def lost_fencing(
     """Return a harm for each reason why nodes could no longer be fenced. Disabling fencing is asked for."""
     if not (present.fencing_enabled and wanted.fencing_enabled):
         return []
-    members = [node.name for node in present.nodes if is_there(node) and not node.is_remote_kind]
+    members = [node.name for node in present_members(present)]
     remaining = [name for name in members if name not in absent]
     by_obstacle: dict[str, list[str]] = defaultdict(list)
     for node in present.nodes:

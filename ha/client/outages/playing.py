@@ -23,7 +23,7 @@ from ha.client.outages.model import Harm
 from ha.client.outages.services import Change
 from ha.client.source.arbiter import read_arbiter
 from ha.client.status.drills import FAILS_START
-from ha.pe.view import is_there, view_of
+from ha.pe.view import present_members, view_of
 from ha.root import Root
 
 DRILL_TIMEOUT_S = 60
@@ -38,7 +38,7 @@ class Stage:
     def __init__(self, root: Root, before: Element, after: Element, absent: Collection[str], now_s: int) -> None:
         self._root, self._before, self._after, self._now_s = root, before, after, now_s
         self._present, self._wanted = (view_of(etree.tostring(cib), now_s) for cib in (before, after))
-        members = tuple(node.name for node in self._present.nodes if is_there(node) and not node.is_remote_kind)
+        members = tuple(node.name for node in present_members(self._present))
         self._absent = [name for name in members if node_key(name) in map(node_key, absent)]
         self.gaps: list[str] = []
         """What could not be found out."""

@@ -33,7 +33,7 @@ from ha.pe.core.configuration.operations import parameters
 from ha.pe.explain.recorded_run import judge
 from ha.pe.model.cluster import Cluster, Resource
 from ha.pe.simulate.edited_cib import EditedCib
-from ha.pe.view import disabled, is_there
+from ha.pe.view import disabled, is_there, present_members
 from ha.stonith.model.sbd_lease import describe_reset
 
 MAX_EXPLAINED = 5
@@ -159,7 +159,7 @@ class Change:
 
     @cached_property
     def _members(self) -> list[str]:
-        return [node.name for node in self._present.nodes if is_there(node) and not node.is_remote_kind]
+        return [node.name for node in present_members(self._present)]
 
     def _reset_nodes(self) -> Iterator[Harm]:
         reset = reset_by_absence(self._settings, self._members, self._absent) if self._absent else []

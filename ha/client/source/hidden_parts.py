@@ -10,7 +10,7 @@ from __future__ import annotations
 from msgspec import Struct
 
 from ha.pe.model.cluster import Cluster
-from ha.pe.view import is_there, primitives
+from ha.pe.view import present_members, primitives
 
 
 class HiddenParts(Struct, frozen=True):
@@ -31,7 +31,7 @@ def hidden_parts(cluster: Cluster) -> HiddenParts:
     states = {state.get("id"): state for state in root.iterfind("status/node_state") if state.get("uname")}
     nodes = tuple(node.name for node in cluster.nodes if node.id not in states and not node.is_remote_kind)
     known = {part.xml_id for part in primitives(cluster.resources)} if cluster.nodes and not nodes else set()
-    for node in (each for each in cluster.nodes if each.id in states and is_there(each) and not each.is_remote_kind):
+    for node in (each for each in present_members(cluster) if each.id in states):
         entries = states[node.id].iterfind("lrm/lrm_resources/lrm_resource[lrm_rsc_op]")
         known &= {entry.get("id", "").partition(":")[0] for entry in entries}
     if nodes:

@@ -12,7 +12,7 @@ from ha.pe.core.instances.replicas import Replica
 from ha.pe.core.kinds.bundle import Bundle
 from ha.pe.model.cluster import Cluster, FailedOperation, Node, Resource
 from ha.pe.model.roles import Role
-from ha.pe.view import disabled, is_reconnecting, is_there, reason_of
+from ha.pe.view import disabled, is_blocked_by_failure, is_reconnecting, is_there, reason_of
 
 
 def host_of(resource: Resource | None) -> str | None:
@@ -113,7 +113,7 @@ def _replica_status(bundle: Bundle, replica: Replica) -> ReplicaStatus:
 
 def _replica_state(replica: Replica) -> ResourceState:
     parts = [each for each in (replica.container, replica.ip, replica.connection, replica.child) if each is not None]
-    if any(each.blocked and each.failed for each in parts):
+    if any(map(is_blocked_by_failure, parts)):
         return "blocked"
     if not replica.container.active:
         return "stopped"

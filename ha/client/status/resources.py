@@ -23,7 +23,7 @@ from ha.pe.degradations import degradations, why_not_promoted
 from ha.pe.model.cluster import Cluster, Node, Resource
 from ha.pe.model.roles import Role
 from ha.pe.possible_nodes import relevant_failures
-from ha.pe.view import agent_name, is_degraded, is_there, primitives, reason_of
+from ha.pe.view import agent_name, is_blocked_by_failure, is_degraded, is_there, primitives, reason_of
 
 MAX_REASONS = 3
 """How many of its agents' reasons the problem of a clone quotes. `ha explain` has all."""
@@ -113,7 +113,7 @@ def _is_unmanaged(resource: Resource) -> bool:
 
 def _state(instances: Sequence[Resource]) -> ResourceState:
     active = [each for each in instances if each.active]
-    if any(each.blocked and each.failed for each in instances):
+    if any(map(is_blocked_by_failure, instances)):
         return "blocked"
     if any(_is_running(each) and each.pending_action != "stop" for each in active):
         return "started"

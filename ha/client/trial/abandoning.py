@@ -19,7 +19,6 @@ from ha.client.exit_codes import Exit
 from ha.client.proposals import Proposal, Proposer, commit, proposes
 from ha.client.source.workers import require_running_cluster
 from ha.pe import view
-from ha.pe.model.cluster import Resource
 from ha.root import Root
 
 
@@ -28,13 +27,14 @@ def propose(root: Root, names: Sequence[str]) -> Proposal:
     """Return the change that bans the resources from all nodes, without probes. Raises ClientError."""
     proposer = Proposer(root)
     configuration, guarded = copy.deepcopy(configuration_of(proposer.before)), fence_guard.guarded_ids(proposer.before)
-    blocked = {each.xml_id for each in view.primitives(proposer.editor.cluster.resources) if _is_blocked(each)}
+    parts = view.primitives(proposer.editor.cluster.resources)
+    blocked = {each.xml_id for each in parts if view.is_blocked_by_failure(each)}
     (constraints,) = configuration.findall("constraints")
     for name in dict.fromkeys(names):
         resource = proposer.editor.whole_resource(name)
         placed = resource.outermost if resource.outermost.is_clone else resource
         for part in view.primitives([placed]):
-            if part.xml_id not in guarded | blocked or (part.active and not _is_blocked(part)):
+            if part.xml_id not in guarded | blocked or (part.active and not view.is_blocked_by_failure(part)):
                 text = f"{part.xml_id} is not blocked by a failure, or it still runs on another node"
                 remedy = f"first stop it, or delete it as usual: ha resource delete {name}"
                 raise ClientError(Exit.UNSAFE, text, remedy)
@@ -45,10 +45,6 @@ def propose(root: Root, names: Sequence[str]) -> Proposal:
         rule = etree.SubElement(ban, "rule", id=f"{identity}-rule", score="-INFINITY")
         etree.SubElement(rule, "expression", id=f"{identity}-all", attribute="#uname", operation="defined")
     return proposer.propose(configuration=configuration)
-
-
-def _is_blocked(part: Resource) -> bool:
-    return part.blocked and part.failed
 
 
 def abandon(root: Root, names: Sequence[str], *, timeout_s: float) -> None:
