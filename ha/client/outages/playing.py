@@ -40,6 +40,7 @@ class Stage:
         self._present, self._wanted = (view_of(etree.tostring(cib), now_s) for cib in (before, after))
         members = tuple(node.name for node in present_members(self._present))
         self._absent = [name for name in members if node_key(name) in map(node_key, absent)]
+        self._old_fencing, self._new_fencing = fencing_of(before), fencing_of(after)
         self.gaps: list[str] = []
         """What could not be found out."""
         self.failing: Sequence[FailingStart] = ()
@@ -55,13 +56,13 @@ class Stage:
             settings = read_settings(None, members)[0]
         if self._absent and settings.has_tie_breaker and settings.corosync is not None:
             settings = replace(settings, tie_votes=read_arbiter(self._root, members))  # ccm has no tie after a stop
-        reported, _ = fencing_status(self._root, fencing_of(self._after), fencing_of(self._before))
+        reported, _ = fencing_status(self._root, self._new_fencing, self._old_fencing)
         return replace(settings, fencing=reported)
 
     def harm_to_fencing(self, with_new_secrets: Collection[str]) -> list[Harm]:
         """Return the harm of nodes that could no longer be fenced. Changed devices that they depend on are tested."""
         is_pair = self._settings.is_pair
-        reported, _ = fencing_status(self._root, fencing_of(self._before), None)
+        reported, _ = fencing_status(self._root, self._old_fencing, None)
         old = Fencer(self._before, self._now_s, reported, is_pair=is_pair)
 
         def harms_with(broken: Mapping[str, str]) -> list[Harm]:
@@ -69,7 +70,7 @@ class Stage:
             return lost_fencing(self._present, self._wanted, old, new, absent=self._absent, is_pair=is_pair)
 
         harms = harms_with({})
-        changed = changed_devices(fencing_of(self._before), fencing_of(self._after))
+        changed = changed_devices(self._old_fencing, self._new_fencing)
         if harms or not changed or not harms_with({device.id: "it may be broken" for device in changed}):
             return harms
         trials = DeviceTrials(self._root, self._present, self._wanted, with_new_secrets)

@@ -77,12 +77,16 @@ class Planner:
         with PlanError.wrapping(CibError, Exit.DATA_ERROR, "the CIB cannot be used: "):
             return predict(self._text, self._now_s).steps
 
+    @functools.cached_property
+    def _present(self) -> Cluster:
+        return self._view(self._text)
+
     def _in_one_write(self, after: Element, running: dict[str, list[str]]) -> Plan:
         edit, stop_first = self._edit(after, running)
         seen = predict(edit.cib, self._now_s)
         _require_stops(running, seen.steps)
         if running:
-            _require_no_blocked_copy(self._view(self._text), running)
+            _require_no_blocked_copy(self._present, running)
         shown = after if stop_first else parse_own(edit.cib, comments=True)
         differences = self._describe(self._before, shown) if edit.patch else ()
         return replace(self._plan(edit, stop_first, seen, writes=1), differences=differences)
@@ -109,7 +113,7 @@ class Planner:
 
     def _with_handover(self, after: Element, running: dict[str, list[str]], direct: Plan) -> Plan:
         """Return the plan in two writes if a service may change hands, and otherwise `direct`."""
-        cluster = self._view(self._text)
+        cluster = self._present
         old, new = handover.services(cluster), handover.services(self._view(etree.tostring(after)))
         stopped = _acted_on(cluster, direct.steps, "stop")
         if not (leaving := handover.leaving(old, new, stopped)):

@@ -34,10 +34,10 @@ The node that receives a request is its coordinator. The node that calls a fence
     sbd_expiry        waits until the lease of the target's sbd has expired
     history           the fencing history
     device_tests      scheduled read-only tests of every fence device
+    device_test_run   the agent calls of one such test
     power_questions   asks the devices of a silent node whether it is off
     absent_peer       fences the peer of a node that has started alone, if its devices report it as off
     readiness         the findings of `ha fencing status`
-    device_test_run   the agent calls of one such test
     device_resources  start, stop, monitor and validation of fence devices, for lrmd
     started_devices   the nodes on which each device is started
     device_queries    the questions of stonith_admin that need an agent

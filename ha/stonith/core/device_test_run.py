@@ -92,14 +92,14 @@ class DeviceTestRun:
             {*configuration.targets, *self._cluster.members},
             key=lambda name: (name in configuration.remote_nodes, name),
         )
-        return [node for node in nodes if self._may_fence(self.device, node)][:MAX_TARGETS]
+        return [node for node in nodes if self._may_fence(node)][:MAX_TARGETS]
 
-    def _may_fence(self, device: Device, target: str) -> bool:
+    def _may_fence(self, target: str) -> bool:
         """Return False if the device does not have the target.
 
         For a fixed outlet, the target's levels and the device's constraints can show that too.
         """
-        registry = self._registry
+        device, registry = self.device, self._registry
         if registry.reach(device, target) is False:
             return False
         return not device.fixed_outlet(registry.metadata(device.agent)) or registry.is_used_for(device, target)
