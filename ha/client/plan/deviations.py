@@ -3,7 +3,7 @@
 
 A resource that the plan acts on must end where the plan put it. Any other resource must be as it was, unless something
 else has happened too: another write, a failure, or a change of a node. Where no prediction is possible, for example
-because agents set the scores, a difference is only a note.
+because agents set the scores or a new resource is found running, a difference is only a note.
 """
 
 from __future__ import annotations
@@ -96,7 +96,9 @@ def deviations(plan: Plan, cluster: Cluster, failed: Collection[str] = ()) -> li
     is_quiet = is_firm and now.events == end.events and version_of(cib).epoch == forecast.epoch
     is_quiet = is_quiet and cib.find("configuration//date_expression") is None
     acted_on = {configured_name(step.resource) for step in plan.steps if not step.is_minor}
-    concerned = acted_on | {each.name for each in plan.differences if each.action == "add"}
+    added = {each.name for each in plan.differences if each.action == "add"}
+    concerned = acted_on | added
+    has_taken_over = any(name in added and _is_found_running(operation) for name, _, operation in _operations(cib))
     found = {}
     for name in {**end.placements, **now.placements}:
         planned, actual = (each.placements.get(name, ()) for each in (end, now))
@@ -106,7 +108,8 @@ def deviations(plan: Plan, cluster: Cluster, failed: Collection[str] = ()) -> li
             state = f"runs on {', '.join(actual)}" if actual else "is stopped"
             wanted = f"run on {', '.join(planned)}" if planned else "be stopped"
             text = f"{name} {state}, but was planned to {wanted}"
-            found[name] = Deviation(name, text, is_quiet or (is_firm and forecast.is_binding))
+            is_excused = has_taken_over and bool(actual)
+            found[name] = Deviation(name, text, not is_excused and (is_quiet or (is_firm and forecast.is_binding)))
     starts = start_digests(cib)
     for place, digest in starts.items() if is_quiet else ():
         name, _, node = place.partition(" ")
@@ -123,6 +126,9 @@ def _found_running(plan: Plan, cib: Element) -> Iterator[tuple[str, str]]:
     """Yield each resource and node for which a probe has made the planned start unnecessary."""
     planned = {(configured_name(step.resource), step.node) for step in plan.steps if step.operation == "start"}
     for name, node, operation in _operations(cib):
-        is_last_probe = operation.get("id", "").endswith("_last_0") and operation.get("operation") == "monitor"
-        if is_last_probe and operation.get("rc-code") == "0" and (name, node) in planned:
+        if operation.get("id", "").endswith("_last_0") and _is_found_running(operation) and (name, node) in planned:
             yield name, node
+
+
+def _is_found_running(operation: Element) -> bool:
+    return (operation.get("operation"), operation.get("rc-code")) == ("monitor", "0")
