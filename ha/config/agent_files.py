@@ -20,7 +20,7 @@ from ha.config.agent_metadata import Agent, AgentError
 from ha.lib.environment.passing import passable_environment
 from ha.lib.fence_packages import with_package
 from ha.lrm.model.metadata import heartbeat_metadata, lsb_metadata
-from ha.lrm.model.units import LISTED_SUFFIXES, resource_name, unit_metadata, unit_name
+from ha.lrm.model.units import LISTED_SUFFIXES, UNIT_CLASSES, resource_name, unit_metadata, unit_name
 from ha.root import Root
 from ha.runner.places import AgentPlaces, agent_environment, find, list_agents, list_providers
 from ha.stonith.io.plugins import STONITH, find_plugin, list_external, plugin_environment
@@ -101,9 +101,12 @@ class AgentFiles:
     def command_to_disable(self, agent: Agent) -> str:
         """Return the command that keeps a unit or init script from starting at boot, or "" if it does not start then.
 
-        Only the links that `systemctl enable` and `update-rc.d` make count, since only those can be removed.
+        Only the links that `systemctl enable` and `update-rc.d` make count, since only those can be removed. A unit of
+        the classes systemd and service needs no command, because the cluster guards and disables it.
         """
-        if agent.agent_class in ("systemd", "service", "lsb") and self._has_unit(agent.type):
+        if agent.agent_class in UNIT_CLASSES and self._has_unit(agent.type):
+            return ""
+        if agent.agent_class == "lsb" and self._has_unit(agent.type):
             unit = self._enabled_unit(unit_name(agent.type))
             return f"systemctl disable {shlex.quote(unit)}" if unit else ""
         if agent.agent_class in ("service", "lsb") and "/" not in agent.type:
@@ -112,14 +115,13 @@ class AgentFiles:
         return ""
 
     def stop_limit_ms(self, agent: Agent) -> int | None:
-        """Return a unit's TimeoutStopSec, or None if it is not a service or this node does not use systemd.
+        """Return the TimeoutStopSec of a unit and its parts, or None if none is a service or this node lacks systemd.
 
         Raises AgentError if systemd cannot tell.
         """
         if self.path(agent) is not None or not self._has_unit(agent.type):
             return None
-        unit = unit_name(agent.type)
-        return self._unit_limits.stop_limit_ms(unit) if unit.endswith(".service") and self._unit_limits else None
+        return self._unit_limits.stop_limit_ms(unit_name(agent.type)) if self._unit_limits else None
 
     @cached_property
     def _unit_limits(self) -> UnitLimits | None:

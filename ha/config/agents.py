@@ -20,13 +20,13 @@ from ha.config.spelling import did_you_mean, nearest
 from ha.lib.fence_packages import with_package
 from ha.lrm.model.stop_limits import advised_timeout_s
 from ha.lrm.model.units import SUFFIXES as UNIT_SUFFIXES
+from ha.lrm.model.units import UNIT_CLASSES
 from ha.root import Root
 
 __all__ = ["CLASSES", "Action", "Agent", "AgentError", "Catalog", "Metadata", "Parameter", "installed_catalog"]
 
 FOREIGN_CLASSES = ("upstart", "nagios")
 """Valid in a CIB, although lrmd cannot run them."""
-UNIT_CLASSES = ("systemd", "service")
 DEFAULT_PROVIDER = "heartbeat"
 FENCE_PREFIXES = ("fence_", "external/")
 PARALLEL_READS = 8

@@ -28,6 +28,7 @@ from ha.lrm.msg import (
     RecurringLine,
     Resource,
     RunOperation,
+    UnitPlan,
 )
 from ha.remote.msg import RemoteHistory, SessionBegun
 from ha.rmd.msg import WorkerLine
@@ -544,6 +545,19 @@ class AlertsHeld(Message, frozen=True, kw_only=True):
     """A member reports the digest of the alerts section that it now has."""
 
     digest: str
+
+
+class SetUnitPlan(Message, frozen=True, kw_only=True):
+    """The DC sends what a member's lrmd must know about the systemd units. Answered by UnitPlanHeld."""
+
+    view: ViewId
+    term: int
+    request_id: str
+    plan: UnitPlan
+
+
+class UnitPlanHeld(Message, frozen=True, kw_only=True):
+    request_id: str
 
 
 class Relay(Message, frozen=True, kw_only=True):

@@ -43,7 +43,7 @@ from ha.drill.starts import Span, Starts, starts_of
 from ha.drill.units import SystemdError, Unit, read_units
 from ha.drill.uses import Service, read_uses
 from ha.lib.masking import secrets_in
-from ha.lrm.model.units import unit_name
+from ha.lrm.model.units import UNIT_CLASSES, unit_name
 from ha.lrm.msg import Resource
 from ha.root import Root
 from ha.runner import secrets
@@ -133,7 +133,7 @@ class Examination:
         }
 
     def _command_to_disable(self, unit: str) -> str:
-        return self._agents.command_to_disable(Agent("systemd", "", unit))
+        return self._agents.command_to_disable(Agent("lsb", "", unit))  # like a unit that has no guard
 
     def _starts_of(self, subject: Subject) -> Starts:
         names = (subject.resource.id, *subject.creators)
@@ -162,11 +162,8 @@ class Examination:
         if unit is not None and unit.load_state != "not-found":
             if unit.load_state != "loaded":
                 return Facts(unit_state=unit.load_state)
-            of_starters = filter(None, map(self._command_to_disable, unit.starters))
             return Facts(
                 unknown_accounts=unit.unknown_accounts(),
-                command_to_disable=self._agents.command_to_disable(agent) or next(of_starters, ""),
-                failed_parts=unit.failed_parts,
                 unusable_units=unit.unusable,
                 mount_units=unit.mount_units,
                 unit_files=tuple(each for each in unit.files if is_below(each, ("/etc", "/run"))),
@@ -273,7 +270,7 @@ def _with_unchecked(facts: Facts, code: str, text: str) -> Facts:
 def _unit_of(resource: Resource) -> str:
     """Return the name of the unit that the resource may be, or "". A template is not a unit."""
     try:
-        name = unit_name(resource.agent_type) if resource.agent_class in ("systemd", "service") else ""
+        name = unit_name(resource.agent_type) if resource.agent_class in UNIT_CLASSES else ""
     except ValueError:
         return ""
     return "" if "@." in name else name

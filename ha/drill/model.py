@@ -232,9 +232,7 @@ class Facts(Struct, frozen=True, omit_defaults=True):
     unchecked_codes: tuple[str, ...] = ()
     """The code of each of those sentences. Release 0.4.0 sends none."""
     unusable_units: dict[str, str] = {}
-    """The LoadState of each unit that the subject's unit requires, and that cannot be started."""
-    failed_parts: tuple[str, ...] = ()
-    """The failed instances that the subject's unit has started and does not follow, such as postfix@-.service."""
+    """The LoadState of each unit that the subject's unit requires or triggers, and that cannot be started."""
     mount_units: tuple[str, ...] = ()
     """The mount units that systemd starts before the subject's unit."""
     unit_files: tuple[str, ...] = ()

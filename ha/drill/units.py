@@ -10,6 +10,7 @@ import re
 import subprocess
 import time
 from collections.abc import Callable, Collection, Mapping
+from functools import partial
 from pathlib import Path
 
 from msgspec import Struct
@@ -18,6 +19,7 @@ from msgspec.structs import replace
 from ha.drill.model import is_below
 from ha.drill.starts import Span
 from ha.lrm.io.system_bus_address import ADDRESS_VARIABLE, bus_address
+from ha.lrm.model.unit_parts import CONSISTS_OF, TRIGGERS, part_relations, parts_of
 from ha.root import Root
 
 TIMEOUT_S = 30
@@ -36,7 +38,7 @@ _PROPERTIES = ",".join((
     "Id", "LoadState", "ActiveState", "ConditionResult", "ConditionTimestampMonotonic", *_START_TIMES,
     "ExecStartPre", "ExecStart", "EnvironmentFiles", "WorkingDirectory", *_OWN_ROOT, *_BINDS, *_MADE_FOLDERS,
     "DynamicUser", "User", "Group", "SupplementaryGroups",
-    "FragmentPath", "SourcePath", "DropInPaths", "Wants", "WantedBy", "TriggeredBy", *_REQUIREMENTS,
+    "FragmentPath", "SourcePath", "DropInPaths", "Wants", TRIGGERS, CONSISTS_OF, *_REQUIREMENTS,
 ))  # fmt: skip
 _NEEDED = re.compile(
     r"(ExecStart(?:Pre)?)=\{ path=(.+?) ; .* ignore_errors=no .*|(EnvironmentFile)s=(.+) \(ignore_errors=no\)"
@@ -72,12 +74,10 @@ class Unit(Struct, frozen=True):
     """The LoadState of each of `required` that cannot be started."""
     conditions: tuple[str, ...] = ()
     """The paths without which systemd skips its start."""
-    starters: tuple[str, ...] = ()
-    """The sockets and timers that start it. For an instance such as postfix@-.service, also postfix.service."""
-    parts: tuple[str, ...] = ()
-    """For a unit such as postfix.service: the instances that it starts."""
-    failed_parts: tuple[str, ...] = ()
-    has_failed: bool = False
+    related: tuple[str, ...] = ()
+    """The units that may be its parts (`ha.lrm.model.unit_parts`)."""
+    started: tuple[str, ...] = ()
+    """The units that it triggers, wants or requires."""
     is_stopped: bool = False
     """It is not active, and that is not for an unmet condition."""
     start: Span | None = None
@@ -90,20 +90,49 @@ class Unit(Struct, frozen=True):
 
 
 def read_units(root: Root, names: Collection[str], environment: Mapping[str, str]) -> dict[str, Unit]:
-    """Return these units by name. All are "not-found" on a node without systemd. Raises SystemdError."""
-    units = _show(root, names, environment)
+    """Return these units by name, each with what its parts need. Raises SystemdError.
+
+    All are "not-found" on a node without systemd.
+    """
+    known = _show(root, names, environment)
+    taken = {*names, *(each.name for each in known.values())}
+    while True:
+        parts = {name: parts_of(name, partial(_started_parts, known), taken) for name in names}
+        if not (unread := sorted({part for each in parts.values() for part in each} - known.keys())):
+            break
+        known |= _show(root, unread, environment)
+    units = {name: _with_parts(known[name], {part: known[part] for part in parts[name]}) for name in names}
     # Devices and slices need no file, and a device may appear with a predecessor.
     required = {name for each in units.values() for name in each.required if not name.endswith((".device", ".slice"))}
-    others = _show(root, sorted(required.union(*(each.parts for each in units.values()))), environment)
-    unusable = {name: each.load_state for name, each in others.items() if each.load_state != "loaded"}
+    known |= _show(root, sorted(required - known.keys()), environment)
+    unusable = {name: known[name].load_state for name in required if known[name].load_state != "loaded"}
     return {
-        name: replace(
-            _with_conditions(unit),
-            unusable={each: unusable[each] for each in unit.required if each in unusable},
-            failed_parts=tuple(each for each in unit.parts if others[each].has_failed),
-        )
+        name: replace(unit, unusable={each: unusable[each] for each in unit.required if each in unusable})
         for name, unit in units.items()
     }
+
+
+def _started_parts(known: Mapping[str, Unit], name: str) -> list[str]:
+    """Return the parts that the unit starts. What any other needs cannot keep the resource from working."""
+    return [each for each in known[name].related if each in known[name].started] if name in known else []
+
+
+def _with_parts(unit: Unit, parts: Mapping[str, Unit]) -> Unit:
+    """Add the files, accounts and units that the parts need. A part's unmet condition is no failure of the start."""
+    unit = _with_conditions(unit)
+    for name, part in parts.items():
+        unit = replace(
+            unit,
+            needs=unit.needs | {f"{key} {name}": path for key, path in part.needs.items()},
+            users=tuple(dict.fromkeys((*unit.users, *part.users))),
+            groups=tuple(dict.fromkeys((*unit.groups, *part.groups))),
+            commands=(*unit.commands, *part.commands),
+            files=tuple(dict.fromkeys((*unit.files, *part.files))),
+            environment_files=(*unit.environment_files, *part.environment_files),
+            required=tuple(dict.fromkeys((*unit.required, name, *part.required))),
+            mount_units=(*unit.mount_units, *part.mount_units),
+        )
+    return unit
 
 
 def _with_conditions(unit: Unit) -> Unit:
@@ -187,14 +216,12 @@ def _with_files_and_requirements(unit: Unit, values: Mapping[str, str]) -> Unit:
         return [word.strip('"').replace("\\\\", "\\") for word in found]
 
     files = [each for each in words("FragmentPath", "SourcePath", "DropInPaths") if not is_below(each, _GENERATED)]
-    parent = unit.name.partition("@")[0] + ".service"
     return replace(
         unit,
         # fstab is the source of a mount unit, and the drop-ins in service.d belong to all services.
         files=tuple(each for each in files if os.path.basename(each) != "fstab" and "/service.d/" not in each),
-        starters=(*words("TriggeredBy"), *(each for each in words("WantedBy") if each == parent)),
-        parts=tuple(each for each in words("Wants") if each.startswith(unit.name.removesuffix(".service") + "@")),
-        has_failed=values.get("ActiveState") == "failed",
+        related=tuple(words(*part_relations(unit.name))),
+        started=tuple(words(TRIGGERS, "Wants", *_REQUIREMENTS)),
         required=tuple(words(*_REQUIREMENTS)),
         mount_units=tuple(each for each in words(*_REQUIREMENTS, "Wants") if each.endswith(".mount")),
     )

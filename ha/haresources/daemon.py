@@ -14,6 +14,7 @@ from ha.haresources.model.haresources import HaresourcesError
 from ha.heartbeat.io.config import load
 from ha.heartbeat.model.ha_cf import HaCfError
 from ha.ipc.journal import Journal
+from ha.lib.unit_guards import remove_guards
 from ha.root import Root
 from ha.runner.spool import Spool
 from ha.shell.adapters import Adapter
@@ -32,6 +33,10 @@ def main(root: Root) -> int:
         print(f"haresources: {error}", file=sys.stderr)
         Journal("haresources", node, root).write("critical", str(error), boot_time_ms())
         return os.EX_CONFIG
+    try:
+        remove_guards(root)  # of a time with a CRM; they would skip the starts of this worker
+    except OSError as error:
+        Journal("haresources", node, root).write("error", f"cannot remove the guards of units: {error}", boot_time_ms())
     words = {**ha_cf.parameters, **ha_cf.environment}
     adapters: list[Adapter] = [ScriptAdapter(root, spool, words), StonithAdapter()]
     return run_worker("haresources", build(settings=settings), root=root, adapters=adapters)

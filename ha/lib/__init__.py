@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The small libraries below the workers. They import only each other, and the last three also `ha.root`.
+"""The small libraries below the workers. They import only each other, and the last four also `ha.root`.
 
     crypto              FIPS mode, the ciphers and the CIB's checksum
     directives          the line syntax of ha.cf and similar files
@@ -21,6 +21,7 @@
     environment         the files that set variables for agents, such as /etc/default/heartbeat
     sbd                 the settings and the state of the local sbd daemon
     ssh                 the call that runs a command as root on another node
+    unit_guards         the files by which only the cluster starts its systemd units
 
 This file imports none of them, so that a process loads only those that it uses.
 """

@@ -188,6 +188,29 @@ class ExcuseTimeouts(Message, frozen=True, kw_only=True):
     until: ha.lib.machine.Instant
 
 
+class ManagedUnit(msgspec.Struct, frozen=True, kw_only=True):
+    """A resource that is a systemd unit, or may be one, as it concerns one node."""
+
+    resource_id: str
+    agent_type: str
+    is_guarded: bool = False
+    """Only the cluster may start it on this node."""
+    is_unmanaged: bool = False
+    yields: bool = False
+    """It is unmanaged and has last run on this node, so the operator may start it here."""
+    group: str = ""
+    """The group in which it starts after the units that precede it in the plan."""
+    component: str = ""
+    """It is equal for the resources that groups and constraints connect."""
+
+
+class UnitPlan(Message, frozen=True, kw_only=True):
+    """From the crmd: all units of the configuration. It replaces the previous plan, and is not answered."""
+
+    cluster: str = ""
+    units: tuple[ManagedUnit, ...] = ()
+
+
 class GetHistory(Message, frozen=True, kw_only=True):
     """Asks lrmd for History: all known results and pending operations. The crmd sends it after connecting."""
 

@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+import msgspec
+
 import ha.lib.machine
 
 
@@ -19,6 +21,18 @@ class Schedule(Message, frozen=True, kw_only=True):
     request_id: int
     generation: int
     now_s: int
+
+
+class UnitRule(msgspec.Struct, frozen=True, kw_only=True):
+    """What the configuration says about a resource that is a systemd unit, or may be one (`ha.pe.unit_rules`)."""
+
+    resource_id: str
+    agent_type: str
+    guarded_on: tuple[str, ...] = ()
+    unmanaged_on: tuple[str, ...] = ()
+    """Those of `guarded_on` on which the cluster leaves it to the operator."""
+    group: str = ""
+    """The id of its group, if that is ordered and colocated."""
 
 
 class Scheduled(Message, frozen=True, kw_only=True):
@@ -39,3 +53,4 @@ class Scheduled(Message, frozen=True, kw_only=True):
     """The reason for each node that is to be fenced, by node name."""
     is_too_new: bool = False
     """The CIB was refused because a later release wrote it."""
+    units: tuple[UnitRule, ...] = ()

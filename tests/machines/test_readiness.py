@@ -70,7 +70,6 @@ ROUNDS = [
         Fault("link-down:", "ip link set eth1 down", "ip link set eth1 up"),
         Fault("no-failover:db", f"{SCORE} -INFINITY", f"{SCORE} 10"),
         Fault("not-started-at-boot:n2", f"{SYSTEMCTL} disable heartbeat"),
-        Fault("enabled-at-boot:nginx", f"{SYSTEMCTL} enable nginx"),
         removed("agent:mailer", "/etc/systemd/system/mailer.service"),
         not_executable("check:shop", "/etc/ha.d/check.d/shop-answers"),
         appended("file-invalid:n2", "/etc/ha.d/ha.cf", "deadtim 5"),

@@ -29,7 +29,8 @@ resources:
   reports: {{agent: "systemd:reports"}}
   legacy: {{agent: "lsb:legacy"}}
   mail: {{agent: "systemd:mail@main"}}
-  queue: {{agent: "systemd:queue"}}
+  queue: {{agent: "systemd:queue", monitor: 3s}}
+  nightly: {{agent: "systemd:nightly.timer"}}
   proxy: {{agent: "ocf:lab:proxy"}}
 constraints:
   - location: {{resource: web, node: n1, score: 50}}
@@ -37,6 +38,7 @@ constraints:
   - location: {{resource: legacy, node: n1, score: 50}}
   - location: {{resource: mail, node: n1, score: 50}}
   - location: {{resource: queue, node: n1, score: 50}}
+  - location: {{resource: nightly, node: n1, score: 50}}
   - location: {{resource: proxy, node: n1, score: 50}}
 """
 SERVER = """import socket, sys
@@ -57,12 +59,13 @@ FILES = {
     "[Service]\nWorkingDirectory=/opt/reports\nExecStartPre=/srv/reports/check\nExecStart=python3 reports.py 8001\n",
     "/etc/systemd/system/helper.service": "[Service]\nType=oneshot\nExecStart=true\n",
     "/etc/systemd/system/mail@.service": "[Unit]\nConditionPathExists=/etc/mail.rc\n[Service]\nExecStart=sleep 1d\n",
-    "/etc/systemd/system/mail.service": f"[Unit]\nWants=mail@main.service\n{AT_BOOT}",
     "/etc/systemd/system/proxy.service": AT_BOOT,
     "/etc/systemd/system/queue.service": "[Unit]\nWants=queue@main.service\n[Service]\nType=oneshot\n"
     "RemainAfterExit=yes\nExecStart=true\n",
     "/etc/systemd/system/queue@.service": "[Unit]\nPartOf=queue.service\n[Service]\nExecStart=sleep 1d\n",
-    "/etc/systemd/system/prepare.timer": "[Timer]\nOnCalendar=yearly\n[Install]\nWantedBy=timers.target\n",
+    "/etc/systemd/system/nightly.timer": "[Timer]\nOnCalendar=yearly\n",
+    "/etc/systemd/system/nightly.service": "[Service]\nType=oneshot\nExecStart=/opt/nightly\n",
+    "/opt/nightly": "#!/bin/sh\n",
     "/etc/mail.rc": "",
     "/opt/reports/reports.py": SERVER,
     "/var/reports/check": "#!/bin/sh\n",
@@ -113,9 +116,8 @@ FAULTS = {
     "validation-failed:wan,n2": ("ip link set wan down name ens4", "ip link set ens4 name wan up"),
     "link-interface-missing:n2,eht1": tuple(f"sed -i s/{x}/ /etc/ha.d/ha.cf" for x in ("eth1/eht1", "eht1/eth1")),
     "file-missing:mail,n2,+etc+mail.rc": ("mv /etc/mail.rc .", "mv mail.rc /etc"),
-    "enabled-at-boot:mail,type,n2": ("systemctl enable --no-reload mail", "systemctl disable --no-reload mail"),
     "enabled-at-boot:proxy,type,n2": ("systemctl enable --no-reload proxy", "systemctl disable --no-reload proxy"),
-    "enabled-at-boot:prepare,type,n2": tuple(f"systemctl {x} --no-reload prepare.timer" for x in ("enable", "disable")),
+    "program-missing:nightly,n2,+opt+nightly": ("mv /opt/nightly .", "mv nightly /opt"),
     "memory-too-small:shop,n2": (SMALL_MEMORY, "umount /proc/meminfo"),
 }  # fmt: skip
 """The command that plants each fault on n2, and its repair."""
@@ -173,10 +175,7 @@ def test_the_faults_of_a_standby_are_named_until_their_repair():
 
         cluster.run("n2", " && ".join((*(plant for plant, _ in FAULTS.values()), "systemctl daemon-reload")))
         cluster.run("n2", "until ss --listening --tcp --numeric | grep -q :8000; do sleep 0.1; done")
-        cluster.run("n1", "systemctl kill --signal KILL queue@main")
         found = drill(cluster)
-        assert "queue@main.service has failed on n1" in found.pop("daemon-failed:queue,n1")["text"]
-        cluster.run("n1", "systemctl restart queue@main")
         assert FAULTS.keys() <= found.keys() <= FAULTS.keys() | ALSO_POSSIBLE
         assert all("n2" in each["text"] and "n2" in each["remedy"] for each in found.values())
         assert "the id 901 on n2 and 900 on n1" in found["account-differs:shop,n2"]["text"]
@@ -184,6 +183,11 @@ def test_the_faults_of_a_standby_are_named_until_their_repair():
         assert found["configuration-differs:nginx,n2"]["text"].endswith(f"n1: {SITE_FILE} differs")
         assert "python3 (other.service)" in found["port-taken:shop,n2,8000+tcp"]["text"]
         wait_until(lambda: found.keys() <= warnings(cluster), TIMEOUT_S, 0.5, "the warnings")
+
+        cluster.run("n1", "systemctl kill --signal KILL queue@main")
+        failed = "its part queue@main.service has failed"
+        wait_until(lambda: any(failed in each for each in cluster.problems("n1")), TIMEOUT_S, 0.5, "the part's warning")
+        cluster.run("n1", "systemctl restart queue@main")
 
         cluster.run("n2", " && ".join((*(repair for _, repair in FAULTS.values()), "systemctl daemon-reload")))
         assert drill(cluster) == {}

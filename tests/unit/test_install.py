@@ -78,10 +78,13 @@ def test_uninstall_restores_the_previous_files(place: Path, times: int) -> None:
     assert (place / SCRIPT).read_text() == "of a package\n"
 
 
-def test_the_init_script_and_the_generator_are_executable(place: Path) -> None:
+def test_the_init_script_and_the_generators_are_executable(place: Path) -> None:
     run("install", place)
     executable = {name for name in files(place / "etc") if os.access(place / "etc" / name, os.X_OK)}
-    assert executable == {"init.d/heartbeat", "systemd/system-generators/heartbeat-sbd-generator"}
+    assert executable == {
+        "init.d/heartbeat",
+        *(f"systemd/system-generators/heartbeat-{x}-generator" for x in ("sbd", "guard")),
+    }
 
 
 def test_nothing_of_an_earlier_build_is_installed(place: Path) -> None:

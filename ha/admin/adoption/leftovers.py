@@ -6,6 +6,7 @@ from __future__ import annotations
 import shutil
 
 from ha.admin.adoption.model import OTHER, Manager
+from ha.lib.unit_guards import remove_guards
 from ha.lrm.model.units import DROP_IN_NAME, OLD_DROP_IN_NAME, PACEMAKER_DROP_IN_NAME
 from ha.root import Root
 from ha.runner.secrets import secrets_dir
@@ -25,8 +26,9 @@ def leave_units_to_pacemaker(root: Root) -> None:
     """Rewrite Heartbeat's drop-ins of `systemd:` resources, so that Pacemaker removes them when it stops a unit.
 
     Pacemaker removes only its own file, and 2.1 only that of a service. An ordering that stays would make its shutdown
-    wait for that unit until the timeout.
+    wait for that unit until the timeout. The guards go too, because Pacemaker writes no permits.
     """
+    remove_guards(root)
     for folder in root.path("/run/systemd/system").glob("*.d"):
         own = [path for name in (OLD_DROP_IN_NAME, DROP_IN_NAME) if (path := folder / name).exists()]
         theirs = folder / PACEMAKER_DROP_IN_NAME

@@ -23,7 +23,7 @@ from ha.haresources.model.record import RECORD, Record
 from ha.lrm import msg as lrm
 from ha.lrm.model import codes
 from ha.lrm.model.classes import CallError, Surroundings, call, ocf_code
-from ha.lrm.model.units import unit_name
+from ha.lrm.model.units import UNIT_CLASSES, unit_name
 from ha.pe.core.configuration.operations import parameters
 from ha.pe.model.cluster import Candidate, Cluster, Resource
 from ha.pe.view import RC_WORDS, is_blocked_by_failure, primitives
@@ -33,7 +33,6 @@ from ha.runner.secrets import SecretError, substitute
 from ha.shell import durable
 
 PROBE_TIMEOUT_S = 60
-_UNIT_CLASSES = ("systemd", "service")
 _INACTIVE = ("inactive", "failed")
 _STOPPED = (codes.NOT_RUNNING, codes.ERR_INSTALLED, codes.ERR_ARGS)
 """The results of a probe that the scheduler takes for a stopped resource."""
@@ -86,13 +85,13 @@ def _state(root: Root, resource: Resource, instance: str, node: str) -> str:
     kind, provider, agent_type = (resource.xml.get(name) or "" for name in ("class", "provider", "type"))
     path, code = AgentFiles(root).path(Agent(kind, provider, agent_type)), codes.ERR_INSTALLED
     try:
-        if kind in _UNIT_CLASSES and _is_unit_active(agent_type):
+        if kind in UNIT_CLASSES and _is_unit_active(agent_type):
             code = codes.SUCCESS
         elif path is not None:
             kind = "lsb" if kind == "service" else kind
             agent = lrm.Resource(id=instance, agent_class=kind, agent_type=agent_type, provider=provider)
             code = _probe(root, path, agent, resource, node)
-        elif kind not in _UNIT_CLASSES and resource.cluster.node(node) in resource.active:
+        elif kind not in UNIT_CLASSES and resource.cluster.node(node) in resource.active:
             return "was last seen running, and its agent is missing"
     except (CallError, SecretError, ClientError, OSError, ValueError, subprocess.TimeoutExpired) as error:
         return f"cannot be probed: {error}"

@@ -9,6 +9,7 @@ from pathlib import Path
 from ha.admin.node_copy.places import NODEINFO, Kind, packaged, places_of
 from ha.apphbd.model import PLAYGROUND_MARKER
 from ha.cib.io import pacemaker_folder
+from ha.lib.unit_guards import remove_guards
 from ha.rmd.io.leftovers import SPOOLS, shared_memory_files
 from ha.rmd.io.mode import ClusterLayer
 from ha.root import Root
@@ -16,6 +17,7 @@ from ha.root import Root
 
 def remove(root: Root, layer: ClusterLayer, keep: Path) -> None:
     """Remove the node's configuration and state, except the file `keep` and what packages have installed."""
+    remove_guards(root)
     kept = {keep, *packaged(root)}
     if root.path(PLAYGROUND_MARKER).exists():
         kept.add(root.path(NODEINFO))  # a playground's node has no host name of its own

@@ -13,6 +13,7 @@ VERBS = {
     "standby": ("ha.cli.ha.node_states", "standby"),
     "maintenance": ("ha.cli.ha.node_states", "maintenance"),
     "online": ("ha.cli.ha.node_states", "online"),
+    "unguard": ("ha.cli.ha.node_guards", "unguard"),
     "attribute": ("ha.cli.ha.node_verbs", "attribute"),
     "add": ("ha.cli.ha.node_verbs", "add"),
     "delete": ("ha.cli.ha.node_verbs", "delete"),

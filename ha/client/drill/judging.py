@@ -111,13 +111,7 @@ class Comparison:
         for required, state in facts.unusable_units.items():
             fault = {"not-found": "is not installed", "masked": "is masked"}.get(state, f"is invalid ({state})")
             remedy = self._then(f"provide {required} on {node}; see there: systemctl status {shlex.quote(required)}")
-            yield warning(
-                "unit-unusable", [name, node], self._cannot(f"{required}, which it requires, {fault}"), remedy
-            )
-        for part in facts.failed_parts if self._site.is_running else ():
-            text = f"{part} has failed on {node}, which the monitor of {name} cannot see, because {unit} stays active"
-            remedy = f"run on {node}: systemctl restart {shlex.quote(part)}; and make that unit the resource's agent"
-            yield warning("daemon-failed", [name, node], text, self._then(remedy))
+            yield warning("unit-unusable", [name, node], self._cannot(f"{required}, which it needs, {fault}"), remedy)
         if facts.fstab_line:
             point = self._site.subject.own_mount
             text = f"{node} also mounts {name} ({point}) by itself, and two mounts of one disk can destroy its data"

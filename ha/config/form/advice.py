@@ -18,13 +18,14 @@ from ha.cib.language import tolerance
 from ha.cib.language.values import interval_ms, is_true
 from ha.cib.model.document import attributes_of
 from ha.cib.schema.attribute_types import attribute_type
-from ha.config.agents import UNIT_CLASSES, Action, Agent, AgentError, Catalog
+from ha.config.agents import Action, Agent, AgentError, Catalog
 from ha.config.form.drafts import Draft
 from ha.config.form.fields import Element, is_zero
 from ha.config.form.mistakes import Mistake, Place
 from ha.config.form.operation_defaults import OperationDefaults
 from ha.config.form.resources import name_op, op_draft
 from ha.lrm.model.stop_limits import MARGIN_S, MAX_ADVISED_S
+from ha.lrm.model.units import UNIT_CLASSES
 from ha.pe.core.configuration.operations import DEFAULT_TIMEOUT_MS
 
 DEFAULT_MONITOR_INTERVAL = "60s"

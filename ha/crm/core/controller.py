@@ -561,6 +561,7 @@ _PEER_TO_MEMBER: dict[type, Callable[[Member, str, Any], None]] = {
     msg.WithdrawWatchdog: lambda member, node, m: member.withdrawals.on_request(node, m),
     msg.WatchdogWithdrawn: lambda member, node, m: member.withdrawals.on_answer(node, m),
     msg.SetAlerts: Member.on_alerts_section,
+    msg.SetUnitPlan: Member.on_unit_plan,
     msg.Relayed: lambda member, node, m: member.router.on_relayed_answer(m),
 }
 
@@ -569,6 +570,7 @@ _PEER_TO_DC: dict[type, Callable[[Dc, str, Any], None]] = {
     msg.OrderSeen: lambda dc, node, m: dc.on_action_acknowledged(node, m.transition_key),
     msg.OrderDone: Dc.on_action_done,
     msg.Report: lambda dc, node, m: dc.results.on_report(node, m),
+    msg.UnitPlanHeld: lambda dc, node, m: dc.unit_plans.on_held(node, m.request_id),
     msg.AlertsHeld: lambda dc, node, m: dc.alerts.on_member_digest(node, m.digest),
 }
 

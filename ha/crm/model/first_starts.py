@@ -6,7 +6,8 @@ Each node_state has the marks for what happened on its node, in one attribute:
     clear_shutdown="vip=5d41402a target=7d793037!9e107d9d"
 
 A mark has a primitive's id and a digest of its agent and parameters. The digest after `!` identifies a failed stop.
-The attribute also has the node's stop bans (`ha.cib.language.stop_bans`).
+The attribute also has the node's stop bans (`ha.cib.language.stop_bans`), and a word such as `@shop` for each systemd
+unit that has last run there (`ha.crm.core.dc.last_runs`).
 
 The attribute outlasts its node's history, and is on every node's disk. Nothing else uses it, and the schema of every
 release accepts it, so a node of an earlier release keeps it. `ha.crm.core.dc.failed_stops` has the rule.
@@ -23,6 +24,8 @@ from lxml import etree
 from ha.cib.language.stop_bans import PREFIX, read_stop_bans, with_stop_bans
 from ha.cib.model.resource_tree import CONTAINERS, templates
 from ha.lrm.msg import OperationResult
+
+LAST_RUN = "@"
 
 
 class Mark(NamedTuple):
@@ -44,7 +47,23 @@ def marks_text(marks: Mapping[str, Mark]) -> str:
 
 def with_marks(text: str, marks: Mapping[str, Mark]) -> str:
     """Return the attribute's value with these marks instead of those that it has."""
-    return with_stop_bans(marks_text(marks), read_stop_bans(text))
+    last_runs = (word for word in text.split() if word.startswith(LAST_RUN))
+    return with_stop_bans(" ".join((marks_text(marks), *last_runs)), read_stop_bans(text))
+
+
+def last_runs_in(text: str) -> set[str]:
+    """Return the primitives that have last run on the node with this value of the attribute."""
+    return {word.removeprefix(LAST_RUN) for word in text.split() if word.startswith(LAST_RUN)}
+
+
+def has_last_run(text: str, name: str) -> bool:
+    return f" {LAST_RUN}{name} " in f" {text} "
+
+
+def with_last_run(text: str, name: str, *, is_here: bool) -> str:
+    """Return the attribute's value with the primitive's word, or without it."""
+    others = f" {text} ".replace(f" {LAST_RUN}{name} ", " ")
+    return (f"{others}{LAST_RUN}{name}" if is_here else others).strip()
 
 
 def identity_of(node: str, result: OperationResult) -> str:

@@ -26,7 +26,7 @@
     drills           runs the job of a resource drill, and kills it before a start or stop
     metadata         caches agent metadata
     activities       derives each resource's current state
-    units, unit_*    operations on systemd units, their stop limits, and the daemons that systemd does not follow
+    units, unit_*    systemd units: `unit_services` has the operations on a unit with its parts, `units` those on one
 
 Rules
 

@@ -6,6 +6,8 @@
                           └─ pause ──┘
     monitor succeeds ──► check ──► has failed `failures` times in a row: failure; otherwise the agent's result
 
+If the resource is a systemd unit, its end fails the start at once, also during an attempt.
+
 An attempt that fails by lrmd's own error, such as a killed runner, is no evidence against the service. The monitor is
 then tried again, as after any such error (`ha.lrm.model.own_errors`).
 
@@ -24,8 +26,9 @@ from ha.lrm.core.jobs import GUARD_MARGIN_MS, Jobs
 from ha.lrm.core.resources import Resources
 from ha.lrm.core.watches import RUNNING
 from ha.lrm.model import codes
-from ha.lrm.model.execution import CHECK_JOB_PREFIX, AgentResult, CheckResult, RunCheck
+from ha.lrm.model.execution import CHECK_JOB_PREFIX, AgentResult, AwaitUnitEnd, CheckResult, RunCheck
 from ha.lrm.model.queue import ResourceQueue, Task, timeout_ms
+from ha.lrm.model.units import UNIT_CLASSES
 from ha.lrm.msg import FailingCheck, RunOperation
 
 RETRY_PAUSE_MS = 500
@@ -52,6 +55,12 @@ class _Held(Struct, eq=False):
         return self.outcome.started_ms + timeout_ms(self.task.request)
 
     @property
+    def unit_watch(self) -> str:
+        """The job that waits for the end of the unit, or "" unless this is the start of one."""
+        is_unit_start = self.task.recurring is None and self.task.request.resource.agent_class in UNIT_CLASSES
+        return f"unit-end-{self.task.job}" if is_unit_start else ""
+
+    @property
     def is_unwanted(self) -> bool:
         is_stop_waiting = any(task.request.operation == "stop" for task in self.queue.waiting)
         return self.task.discard or self.task.interrupted or (is_stop_waiting and self.task.recurring is None)
@@ -76,6 +85,9 @@ class Checks:
         outcome = replace(outcome, started_ms=outcome.started_ms or task.begun_ms)
         held = self._held[task.job] = _Held(self._resources.queues[request.resource.id], task, check, outcome)
         self._outbox.disarm(f"guard {task.job}")
+        if held.unit_watch:
+            watch = AwaitUnitEnd(job=held.unit_watch, resource=request.resource, started_ms=outcome.started_ms)
+            self._outbox.emit(Execute(f"unit-end {task.job}", watch))
         if not held.is_unwanted:
             self._attempt(held)
         return True
@@ -94,6 +106,15 @@ class Checks:
             return None
         held.attempt = ""
         return self._judge_start(held, result) if held.task.recurring is None else self._judge_monitor(held, result)
+
+    def on_unit_ended(self, job: str, result: AgentResult) -> Ending | None:
+        """Fail the start of a unit that has ended before its check has passed."""
+        held = self._held.get(job)
+        if held is None:
+            return None
+        if held.attempt:
+            self._jobs.kill(held.attempt)
+        return self._end(held, replace(held.outcome, rc=codes.ERR_GENERIC, exit_reason=result.exit_reason))
 
     def on_timer(self, job: str) -> Ending | None:
         """End a pause, or an attempt whose runner is stuck."""
@@ -169,4 +190,6 @@ class Checks:
         job = held.task.job
         del self._held[job]
         self._outbox.disarm(f"check {job}")
+        if held.unit_watch:
+            self._jobs.kill(held.unit_watch)
         return job, replace(outcome, exec_ms=self._outbox.now - outcome.started_ms)

@@ -87,6 +87,10 @@ class Completion:
         if ending := self._checks.on_result(attempt, result):
             self._on_checked(*ending)
 
+    def on_unit_ended(self, job: str, result: AgentResult) -> None:
+        if ending := self._checks.on_unit_ended(job, result):
+            self.finish(*ending)
+
     def on_check_timer(self, job: str) -> None:
         if ending := self._checks.on_timer(job):
             self._on_checked(*ending)

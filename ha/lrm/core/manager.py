@@ -55,6 +55,7 @@ from ha.lrm.model.execution import (
     Done,
     EvidenceKept,
     FindAgents,
+    GuardUnits,
     MetadataRead,
     ProcessEnded,
     ProcessesKilled,
@@ -81,6 +82,7 @@ from ha.lrm.msg import (
     RunCheckTrials,
     RunDrill,
     RunOperation,
+    UnitPlan,
     WithdrawBeginnings,
 )
 from ha.remote.msg import ConnectionLost, ConnectionOperationDone
@@ -247,6 +249,8 @@ class ResourceManager:
                 self._requests.cancel_activations()
             case ExcuseTimeouts() if sender == CRMD:
                 self._excuses.on_message(message)
+            case UnitPlan() if sender == CRMD:
+                self._outbox.emit(Execute("guards", GuardUnits(message)))
             case GetHistory() if sender == CRMD:
                 self._outbox.send(CRMD, self._history())
             case GetAccount() if sender == CRMD:
@@ -280,6 +284,9 @@ class ResourceManager:
             case "check", CheckResult():
                 self._completion.on_check_result(name, outcome)
                 self._emergency_stop.proceed()
+            case "unit-end", AgentResult():
+                self._completion.on_unit_ended(name, outcome)
+                self._emergency_stop.proceed()
             case "check-trial", CheckResult():
                 self._check_trials.on_result(name, outcome)
             case "alert", AgentResult():
@@ -307,7 +314,7 @@ class ResourceManager:
                 requester, request_id = self._searches.pop(int(name))
                 self._answer(requester, Agents(request_id=request_id, names=[]))
                 self._outbox.log("warning", f"cannot list agents: {outcome}")
-            case (("keep" | "drop" | "kill" | "unwatch"), Done()):
+            case (("keep" | "drop" | "kill" | "unwatch" | "guards"), Done()):
                 pass
             case (("keep" | "drop" | "kill"), OSError()):
                 self._outbox.log("error", f"cannot write lrmd's records ({operation}): {outcome}")

@@ -108,7 +108,7 @@ def _has_job(path: str) -> Generator[Step, Any, bool]:
 
 
 def _is_node_stopping() -> Generator[Step, Any, bool]:
-    rows = yield from _rows(Ask("ListUnitsByPatterns", "asas", ([], list(NODE_UNITS))), length=10)
+    rows = yield from table_rows(Ask("ListUnitsByPatterns", "asas", ([], list(NODE_UNITS))), length=10)
     return any(row[8] in STOPPING_JOB_TYPES for row in rows)
 
 
@@ -160,16 +160,17 @@ def _stop_order(job: Job) -> Generator[Step, Any, dict[str, list[str]]]:
     while unread:
         unit, path = unread.pop()
         if (yield from _has_job(path)):
-            order[unit] = yield from _unit_names(path, "Before")
+            order[unit] = yield from unit_names(path, "Before")
         for name in STOP_PROPAGATION:
-            for dependant in (yield from _unit_names(path, name)):
+            for dependant in (yield from unit_names(path, name)):
                 if dependant not in seen:
                     seen.add(dependant)
                     unread.append((dependant, object_path((yield Ask("LoadUnit", "s", (dependant,))))))
     return order
 
 
-def _unit_names(path: str, name: str) -> Generator[Step, Any, list[str]]:
+def unit_names(path: str, name: str) -> Generator[Step, Any, list[str]]:
+    """Return the units that a property lists, such as Requires."""
     try:
         units: list[str] = yield from get_property(path, UNIT, name, list)
     except Refused as refusal:
@@ -183,10 +184,10 @@ def _unit_names(path: str, name: str) -> Generator[Step, Any, list[str]]:
 
 def _blockers(job: Job) -> Generator[Step, Any, list[tuple[Any, ...]]]:
     """Return the id, unit, type, state and paths of each job that this one waits for: none if it was released."""
-    return (yield from _rows(Ask("GetJobBefore", "u", (job.id,)), length=6))
+    return (yield from table_rows(Ask("GetJobBefore", "u", (job.id,)), length=6))
 
 
-def _rows(ask: Ask, *, length: int) -> Generator[Step, Any, list[tuple[Any, ...]]]:
+def table_rows(ask: Ask, *, length: int) -> Generator[Step, Any, list[tuple[Any, ...]]]:
     try:
         rows: list[Any] = single_value((yield ask), list)
     except Refused as refusal:

@@ -10,8 +10,8 @@ Source: org.freedesktop.systemd1(5). Every reply is checked, since a peer on the
 from __future__ import annotations
 
 import re
-from collections.abc import Generator
-from typing import Any, ClassVar
+from collections.abc import Callable, Generator
+from typing import Any, ClassVar, Protocol
 
 from msgspec import Struct
 
@@ -20,11 +20,14 @@ MANAGER = "org.freedesktop.systemd1.Manager"
 UNIT = "org.freedesktop.systemd1.Unit"
 JOB = "org.freedesktop.systemd1.Job"
 SERVICE = "org.freedesktop.systemd1.Service"
+SOCKET = "org.freedesktop.systemd1.Socket"
+TIMER = "org.freedesktop.systemd1.Timer"
 PROPERTIES = "org.freedesktop.DBus.Properties"
 NO_SUCH_UNIT = "org.freedesktop.systemd1.NoSuchUnit"
 NO_SUCH_JOB = "org.freedesktop.systemd1.NoSuchJob"
 INVALID_ARGUMENTS = "org.freedesktop.DBus.Error.InvalidArgs"
 UNKNOWN_METHOD = "org.freedesktop.DBus.Error.UnknownMethod"
+UNKNOWN_OBJECT = "org.freedesktop.DBus.Error.UnknownObject"
 UNKNOWN_PROPERTY = "org.freedesktop.DBus.Error.UnknownProperty"
 NO_REPLY = "org.freedesktop.DBus.Error.NoReply"
 """The bus's error for a call that was pending when systemd left the bus."""
@@ -110,7 +113,41 @@ class Pause(Struct, frozen=True):
     """Becomes part of the exit reason if the operation times out."""
 
 
-Step = Ask | WriteDropIn | EnsureDropIn | RemoveDropIn | AwaitReload | AwaitJob | Pause
+class SetPermits(Struct, frozen=True):
+    """Make these units the ones that may start for the resource whose unit is `holder` (`ha.lib.unit_guards`)."""
+
+    holder: str
+    units: tuple[str, ...]
+
+
+class EndLift(Struct, frozen=True):
+    """Remove the operator's permits for these units."""
+
+    units: tuple[str, ...]
+
+
+class ReadHolders(Struct, frozen=True):
+    """The result of this step is the set of the resources' units that hold a permit for the unit."""
+
+    unit: str
+    with_operator: bool = False
+
+
+PermitStep = SetPermits | EndLift | ReadHolders
+Step = Ask | WriteDropIn | EnsureDropIn | RemoveDropIn | AwaitReload | AwaitJob | Pause | PermitStep
+
+
+class RunDialogue(Protocol):
+    """Begins a dialogue, whose outcome or BusFailure goes to `on_end`. It returns a function that aborts it."""
+
+    def __call__(
+        self,
+        dialogue: Generator[Step, Any, Any],
+        timeout_ms: int,
+        on_end: Callable[[Any], None],
+        *,
+        is_stop: bool = False,
+    ) -> Callable[[], None]: ...
 
 
 def get_property(path: str, interface: str, name: str, kind: type) -> Generator[Step, Any, Any]:

@@ -6,11 +6,22 @@ from __future__ import annotations
 from collections.abc import Generator
 from typing import Any
 
-from ha.lrm.core.unit_steps import SERVICE, AwaitReload, Step, get_property
+from ha.lrm.core.unit_services import Service
+from ha.lrm.core.unit_steps import SERVICE, AwaitReload, ReadHolders, Step, get_property
 from ha.lrm.core.units import loaded_path
 
 
-def may_lower(unit: str, limit_ms: int) -> Generator[Step, Any, bool]:
+def services_to_lower(service: Service, limit_ms: int) -> Generator[Step, Any, list[str]]:
+    """Return those of the unit and its parts whose limit may be lowered."""
+    found = []
+    for unit in service.members:
+        is_used = unit != service.unit and bool((yield ReadHolders(unit)))  # by another resource, so it is not stopped
+        if unit.endswith(".service") and not is_used and (yield from _may_lower(unit, limit_ms)):
+            found.append(unit)
+    return found
+
+
+def _may_lower(unit: str, limit_ms: int) -> Generator[Step, Any, bool]:
     """Return True if the service's own limit is longer, and systemd's signals would end the service.
 
     With RemainAfterExit or KillMode=none, the service often runs outside the unit, as a container does, and only

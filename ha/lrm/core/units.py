@@ -198,6 +198,15 @@ def exists(unit: str) -> Generator[Step, Any, bool]:
     return path != ""
 
 
+def has_ended(unit: str) -> Generator[Step, Any, bool]:
+    """Return True if the unit is stopped and has no process, even if a start is queued. It waits for no transition."""
+    path = yield from _find("GetUnit", unit)
+    if not path:
+        return True
+    state = yield from get_property(path, UNIT, "ActiveState", str)
+    return state in STOPPED_STATES and not (yield from remaining_processes(unit, path))
+
+
 def main_pid(unit: str) -> Generator[Step, Any, int]:
     """Return the pid of a service's main process, or 0 if it has none."""
     path = yield from _find("GetUnit", unit)

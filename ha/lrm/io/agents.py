@@ -35,11 +35,13 @@ from ha.lrm.model.execution import (
     AgentResult,
     AgentsFound,
     AwaitAgent,
+    AwaitUnitEnd,
     Done,
     DropJob,
     FindAgents,
     FindProcess,
     GatherEvidence,
+    GuardUnits,
     KeepRecord,
     KillAgent,
     KillProcesses,
@@ -90,7 +92,7 @@ class AgentAdapter:
     requests: tuple[type, ...] = (
         RunAgent, AwaitAgent, KillAgent, DropJob, KeepRecord, AdoptAgents, ReadMetadata, FindAgents, RunAlertAgent,
         FindProcess, WatchProcess, UnwatchProcess, GatherEvidence, KillProcesses, ReadStopOrder, RunCheck,
-        RunDrillJob,
+        RunDrillJob, AwaitUnitEnd, GuardUnits,
     )  # fmt: skip
 
     def __init__(self, root: Root, spool: Spool, places: AgentPlaces | None = None) -> None:
@@ -149,6 +151,11 @@ class AgentAdapter:
                 self._runners.await_end(
                     job, lambda end: self._finish(operation, adopted_job, resource, request.operation, end)
                 )
+            case AwaitUnitEnd():
+                self._units.await_end(request, partial(self._loop.finish, operation))
+            case GuardUnits(plan):
+                self._units.guards.follow(plan)
+                self._loop.finish(operation, Done())
             case KillAgent(job=job):
                 if not self._units.kill(job):
                     self._runners.kill(job)
@@ -290,13 +297,7 @@ class AgentAdapter:
                 self._spool.write_job(Job(id=request.job, argv=("",), timeout_ms=0, ticket=request.ticket))
             except (OSError, SpoolError) as error:
                 return self._fail_to_launch(operation, f"cannot write the job file: {error}")
-        return self._units.run(
-            request.job,
-            request.resource.agent_type,
-            request.operation,
-            request.timeout_ms,
-            lambda result: self._loop.finish(operation, result),
-        )
+        return self._units.run(request, partial(self._loop.finish, operation))
 
     def _group_of(self, resource_id: str, request: RunAgent) -> str:
         """Create the resource's control group, apply its limits and return its path, or "" if the action runs without

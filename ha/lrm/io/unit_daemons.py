@@ -13,10 +13,9 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from ha.lib import proc
-from ha.lrm.core.unit_daemons import Candidate, Survey, first_daemon, loss_reason
+from ha.lrm.core.unit_daemons import Candidate, Survey, after_loss, first_daemon
 from ha.lrm.model import codes
 from ha.lrm.model.execution import AgentResult
 from ha.shell.loop import Loop
@@ -34,6 +33,7 @@ class _Service(Struct, eq=False):
     has_had_daemon: bool
     daemon: Candidate | None = None
     is_lost: bool = False
+    is_forking: bool = False
     is_exempt: bool = False
     """The service has no daemon, or systemd notices its exit."""
     launcher: int = 0
@@ -48,7 +48,7 @@ class UnitDaemons:
         self._services: dict[str, _Service] = {}
 
     def review(self, unit: str, operation: str, result: AgentResult, then: Callable[[AgentResult], None]) -> None:
-        """Call `then` with the operation's result, which is degraded for a monitor if the daemon is gone."""
+        """Call `then` with the operation's result, which `after_loss` changes for a monitor if the daemon is gone."""
         is_monitor = operation in ("monitor", "status")
         if result.status != "done" or not unit.endswith(".service"):
             return then(result)
@@ -64,8 +64,11 @@ class UnitDaemons:
         if not service.has_had_daemon:  # the answer cannot change this result
             self._survey(unit, service)
             return then(result)
-        degraded = replace(result, rc=codes.DEGRADED, exit_reason=loss_reason(unit))
-        return self._survey(unit, service, lambda: then(degraded if service.is_lost else result))
+
+        def conclude() -> None:
+            then(after_loss(result, unit, is_forking=service.is_forking) if service.is_lost else result)
+
+        return self._survey(unit, service, conclude)
 
     def _survey(self, unit: str, service: _Service, then: Callable[[], None] = lambda: None) -> None:
         """Update the service from systemd's answer. Without an answer, the next monitor asks again."""
@@ -80,7 +83,7 @@ class UnitDaemons:
         self._ask(unit, answered)
 
     def _on_survey(self, unit: str, service: _Service, survey: Survey) -> None:
-        service.launcher = survey.launcher or service.launcher
+        service.launcher, service.is_forking = survey.launcher or service.launcher, survey.is_forking
         service.is_lost = service.has_had_daemon and not survey.pids
         service.is_exempt = not (service.has_had_daemon or survey.pids)
         if (first := first_daemon(_candidates(survey.pids), service.launcher)) is None:

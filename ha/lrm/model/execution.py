@@ -2,6 +2,8 @@
 """The I/O requests of lrmd's core (effect Execute), and their outcomes (event Finished).
 
     RunAgent, AwaitAgent, RunAlertAgent  -> AgentResult
+    AwaitUnitEnd                         -> AgentResult
+    GuardUnits                           -> Done
     RunCheck                             -> CheckResult
     RunDrillJob                          -> DrillEnded
     KillAgent, DropJob, UnwatchProcess   -> Done
@@ -24,7 +26,7 @@ from __future__ import annotations
 import msgspec
 
 from ha.cib.language.checks import Check
-from ha.lrm.msg import ExecutionStatus, Resource, RunDrill
+from ha.lrm.msg import ExecutionStatus, Resource, RunDrill, UnitPlan
 
 CHECK_JOB_PREFIX = "check-"
 DRILL_JOB_PREFIX = "drill-"
@@ -52,6 +54,21 @@ class AwaitAgent(msgspec.Struct, frozen=True, kw_only=True):
     job: str
     resource: Resource
     operation: str
+
+
+class AwaitUnitEnd(msgspec.Struct, frozen=True, kw_only=True):
+    """Wait until a systemd unit no longer runs, and return why. After KillAgent, this request never finishes."""
+
+    job: str
+    resource: Resource
+    started_ms: int
+    """The Instant at which its start began."""
+
+
+class GuardUnits(msgspec.Struct, frozen=True):
+    """Make this node's guards follow the plan. The work goes on after the request has finished."""
+
+    plan: UnitPlan
 
 
 class AgentResult(msgspec.Struct, frozen=True, kw_only=True):

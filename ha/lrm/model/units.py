@@ -11,6 +11,7 @@ import re
 
 from ha.lrm.model.metadata import document
 
+UNIT_CLASSES = ("systemd", "service")
 SUFFIXES = (".service", ".socket", ".mount", ".timer", ".path", ".target", ".device", ".swap", ".slice", ".scope")
 LISTED_SUFFIXES = (".service", ".socket", ".mount", ".timer", ".path")
 UNIT_NAME = re.compile(r"[A-Za-z0-9:_.\\@-]{1,240}")
@@ -36,6 +37,11 @@ def unit_name(agent_type: str) -> str:
     if not UNIT_NAME.fullmatch(agent_type) or agent_type.startswith("."):
         raise ValueError(f"invalid systemd unit name {agent_type!r}")
     return agent_type if agent_type.endswith(SUFFIXES) else f"{agent_type}.service"
+
+
+def unit_path(unit: str) -> str:
+    """Return the D-Bus path of a unit. systemd loads the unit when that is used. Source: sd_bus_path_encode(3)."""
+    return "/org/freedesktop/systemd1/unit/" + re.sub("^[0-9]|[^A-Za-z0-9]", lambda x: f"_{ord(x[0]):02x}", unit)
 
 
 def resource_name(unit: str) -> str:

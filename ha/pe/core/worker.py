@@ -91,6 +91,7 @@ class PolicyEngine:
             took_ms=result.took_ms,
             fencings=result.fencings,
             is_too_new=result.is_too_new,
+            units=result.units,
         )
         if result.error:
             self._outbox.log("error", f"the scheduler failed: {result.error}")

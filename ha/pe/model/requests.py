@@ -5,6 +5,8 @@ from __future__ import annotations
 
 import msgspec
 
+from ha.pe.msg import UnitRule
+
 
 class Decide(msgspec.Struct, frozen=True):
     """Asks the adapter to run the scheduler on a CIB, and to save the input for replay. The result is `Decided`."""
@@ -31,3 +33,4 @@ class Decided(msgspec.Struct, frozen=True):
     """The traceback of an error in the incremental scheduler, after which the whole cluster was scheduled."""
     is_too_new: bool = False
     """The CIB was refused because a later release wrote it."""
+    units: tuple[UnitRule, ...] = ()

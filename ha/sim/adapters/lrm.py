@@ -24,6 +24,7 @@ from ha.lrm.model.execution import (
     FindAgents,
     FindProcess,
     GatherEvidence,
+    GuardUnits,
     KeepRecord,
     KillAgent,
     MetadataRead,
@@ -114,6 +115,8 @@ def serve(world: World, process: Process, operation: str, request: object) -> No
             found = spool(process.host)
             jobs = tuple(AdoptedJob(job=job, ticket=entry.request.ticket) for job, entry in sorted(found.jobs.items()))
             process.finish(operation, Adopted(records=dict(sorted(found.records.items())), jobs=jobs))
+        case GuardUnits():
+            process.finish(operation, Done())
         case FindProcess():
             process.finish(operation, ProcessUnknown(reason="simulated resources have no processes"))
         case GatherEvidence():
@@ -229,7 +232,7 @@ def _keep(found: Spool, request: KeepRecord) -> None:
 
 REQUESTS: tuple[type, ...] = (
     RunAgent, AwaitAgent, KillAgent, DropJob, KeepRecord, AdoptAgents, ReadMetadata, FindAgents, RunAlertAgent,
-    FindProcess, GatherEvidence, ReadStopOrder, RunCheck, RunDrillJob,
+    FindProcess, GatherEvidence, GuardUnits, ReadStopOrder, RunCheck, RunDrillJob,
 )  # fmt: skip
 
 SERVICES: dict[type, Service] = dict.fromkeys(REQUESTS, serve)

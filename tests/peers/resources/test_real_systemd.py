@@ -192,7 +192,7 @@ GENERATED = SURVIVORS["init script"][1]
 
 
 @pytest.mark.parametrize("kind", ["systemd", "service"])
-def test_an_active_unit_without_its_daemon_is_degraded_until_its_restart(node, systemd, kind):
+def test_a_forking_unit_without_its_daemon_has_failed_until_its_restart(node, systemd, kind):
     daemon = add_script(systemd, "setsid sleep 1000 & echo $! >$1", f"{GENERATED}\nKillMode=control-group")
     assert node.run("start", "web", kind).rc == 0
     pid = daemon()
@@ -201,12 +201,12 @@ def test_an_active_unit_without_its_daemon_is_degraded_until_its_restart(node, s
     os.kill(pid, signal.SIGKILL)
     wait_for(lambda: not alive(pid), "the daemon has exited")
     result = node.run("monitor", "web", kind)
-    assert (result.rc, "systemctl restart web.service" in result.exit_reason) == (190, True)
+    assert (result.rc, "its daemon has exited" in result.exit_reason) == (1, True)
     node.kill()
     node.start()
-    assert node.run("monitor", "web", kind).rc == 190
+    assert node.run("monitor", "web", kind).rc == 1
     systemd.call("RestartUnit", "ss", "web.service", "replace")
-    wait_for(lambda: node.run("monitor", "web", kind).rc == 0, "the warning ends")
+    wait_for(lambda: node.run("monitor", "web", kind).rc == 0, "the failure ends")
     assert node.run("stop", "web", kind).rc == 0
     assert not any((node.root.run_dir / "units-with-daemon").iterdir())
 

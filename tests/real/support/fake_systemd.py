@@ -124,6 +124,10 @@ class Manager:
             answer: tuple[str, object] = ("s", "loaded" if unit else "not-found")
         elif wanted == "Type":
             answer = ("s", "notify")
+        elif wanted in ("ConsistsOf", "Requires", "BindsTo", "ExecStartPre", "ExecStart", "ExecStartPost"):
+            answer = ("as", [])
+        elif wanted == "ExecMainCode":
+            answer = ("i", 0)
         elif wanted == "Job":
             answer = ("(uo)", (0, "/"))
         elif wanted == "MainPID":

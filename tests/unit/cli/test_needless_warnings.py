@@ -75,7 +75,7 @@ def test_a_cloned_unit_may_start_at_boot_where_it_always_runs(short_path, meta, 
     (units / "multi-user.target.wants/shop.service").symlink_to("../shop.service")
     parts = {
         "resources": f'<clone id="a">{pairs("meta_attributes", "a", meta)}'
-        '<primitive id="shop" class="systemd" type="shop"/></clone>',
+        '<primitive id="shop" class="lsb" type="shop"/></clone>',
         "constraints": bans(*banned),
     }
     assert len(checked(root, "enabled-at-boot", **parts)) == on_n1

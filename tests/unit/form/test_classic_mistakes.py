@@ -216,14 +216,15 @@ def test_a_transient_attribute_gets_the_same_checks():
 @pytest.mark.parametrize(
     ("agent", "link", "remedy"),
     [
-        ("systemd:shop", "systemd/system/multi-user.target.wants/shop.service", "systemctl disable shop.service"),
-        ("service:store", "systemd/system/multi-user.target.wants/shop.service", "systemctl disable shop.service"),
+        ("systemd:shop", "systemd/system/multi-user.target.wants/shop.service", None),
+        ("service:store", "systemd/system/multi-user.target.wants/shop.service", None),
+        ("lsb:store", "systemd/system/multi-user.target.wants/shop.service", "systemctl disable shop.service"),
         ("lsb:till", "rc2.d/S01till", "update-rc.d till disable"),
         ("lsb:till", "rc2.d/K01till", None),
-        ("systemd:shop", "systemd/system/other.service.wants/shop.service", None),
+        ("lsb:shop", "systemd/system/other.service.wants/shop.service", None),
     ],
 )
-def test_a_service_that_starts_at_boot_gets_a_warning(short_path, agent, link, remedy):
+def test_a_service_without_a_guard_that_starts_at_boot_gets_a_warning(short_path, agent, link, remedy):
     units = short_path / "etc/systemd/system"
     units.mkdir(parents=True)
     (units / "shop.service").touch()
@@ -240,6 +241,6 @@ def test_the_machines_boot_does_not_concern_a_node_with_its_own_root(short_path,
     (short_path / "shop.service").touch()
     (short_path / "multi-user.target.wants").mkdir()
     (short_path / "multi-user.target.wants/shop.service").symlink_to("../shop.service")
-    shop = Agent("systemd", "", "shop")
+    shop = Agent("lsb", "", "shop")
     assert AgentFiles(Root("")).command_to_disable(shop) == "systemctl disable shop.service"
     assert AgentFiles(Root(str(short_path / "n1"))).command_to_disable(shop) == ""

@@ -20,6 +20,7 @@ from ha.pe.io.saved_inputs import InputWriter, SavedInputs, newest_first
 from ha.pe.model.cluster import Resource
 from ha.pe.model.requests import Decide, Decided
 from ha.pe.msg import Schedule, Scheduled
+from ha.pe.unit_rules import UnitRules
 from tests.unit.pe.small_cib import NOW, cib, primitive
 
 CRMD = Local("crmd")
@@ -94,24 +95,27 @@ def inputs(folder: Path) -> SavedInputs:
 
 def test_an_input_is_saved_with_its_date(tmp_path: Path) -> None:
     kept = InputWriter(inputs(tmp_path))
-    result = decide(Decide(cib(resources=primitive("A")), NOW), kept, CachedCib(None))
+    result = decide(Decide(cib(resources=primitive("A")), NOW), kept, CachedCib(None), UnitRules())
     assert result.saved_as == str(tmp_path / "inputs" / "pe-input-0.xml")
     assert result.error == ""
     assert "A_start_0" in result.graph
     text = Path(result.saved_as).read_bytes()
     assert f'execution-date="{NOW}"'.encode() in text
-    assert decide(Decide(text, NOW), kept, CachedCib(None)).graph == result.graph
+    assert decide(Decide(text, NOW), kept, CachedCib(None), UnitRules()).graph == result.graph
 
 
 def test_an_invalid_input_is_saved_too(tmp_path: Path) -> None:
-    result = decide(Decide(b"<cib", NOW), InputWriter(inputs(tmp_path)), CachedCib(None))
+    result = decide(Decide(b"<cib", NOW), InputWriter(inputs(tmp_path)), CachedCib(None), UnitRules())
     assert "XML" in result.error
     assert Path(result.saved_as).read_bytes()
 
 
 def test_a_missing_folder_does_not_prevent_scheduling() -> None:
     result = decide(
-        Decide(cib(resources=primitive("A")), NOW), InputWriter(SavedInputs(Path("/dev/null/inputs"))), CachedCib(None)
+        Decide(cib(resources=primitive("A")), NOW),
+        InputWriter(SavedInputs(Path("/dev/null/inputs"))),
+        CachedCib(None),
+        UnitRules(),
     )
     assert (result.saved_as, result.error) == ("", "")
 
@@ -120,7 +124,7 @@ def test_a_hanging_disk_does_not_prevent_scheduling(tmp_path: Path, monkeypatch:
     thawed, writer, request = threading.Event(), InputWriter(inputs(tmp_path)), Decide(cib(), NOW)
     monkeypatch.setattr("ha.pe.io.saved_inputs.SAVE_TIMEOUT_S", 0.01)
     monkeypatch.setattr("ha.lib.whole_file.replace", lambda *_, **__: thawed.wait())
-    results = [decide(request, writer, CachedCib(None)) for _ in range(2)]
+    results = [decide(request, writer, CachedCib(None), UnitRules()) for _ in range(2)]
     thawed.set()
     assert [(each.saved_as, each.error, bool(each.graph)) for each in results] == [("", "", True)] * 2
 
@@ -153,7 +157,7 @@ def test_a_restarted_pengine_continues_the_input_series(tmp_path: Path) -> None:
     """The first input after a restart is the one that an administrator will want to see."""
     text = cib(options={"pe-input-series-max": "3"})
     for number in range(6):
-        decide(Decide(text, NOW + number), InputWriter(inputs(tmp_path)), CachedCib(None))
+        decide(Decide(text, NOW + number), InputWriter(inputs(tmp_path)), CachedCib(None), UnitRules())
     assert [path.name for path in newest_first(tmp_path / "inputs")] == [f"pe-input-{i}.xml" for i in (5, 4, 3)]
 
 
@@ -167,7 +171,7 @@ def test_input_order_does_not_depend_on_the_clock(tmp_path: Path) -> None:
 @pytest.mark.parametrize(("schema", "is_too_new"), [("pacemaker-4.1", False), ("none", False), ("pacemaker-5.0", True)])
 def test_a_cib_from_a_later_release_is_not_scheduled(tmp_path: Path, schema: str, is_too_new: bool) -> None:
     text = cib().replace(b"pacemaker-3.9", schema.encode())
-    decided = decide(Decide(text, NOW), InputWriter(inputs(tmp_path)), CachedCib(None))
+    decided = decide(Decide(text, NOW), InputWriter(inputs(tmp_path)), CachedCib(None), UnitRules())
     assert (decided.is_too_new, schema in decided.error, not decided.graph) == (is_too_new,) * 3
 
 
@@ -177,7 +181,10 @@ def test_a_failed_deletion_does_not_stop_scheduling(tmp_path: Path, monkeypatch:
 
     monkeypatch.setattr(Path, "unlink", refused)
     result = decide(
-        Decide(cib(options={"pe-input-series-max": "0"}), NOW), InputWriter(inputs(tmp_path)), CachedCib(None)
+        Decide(cib(options={"pe-input-series-max": "0"}), NOW),
+        InputWriter(inputs(tmp_path)),
+        CachedCib(None),
+        UnitRules(),
     )
     assert result.graph
 
@@ -217,7 +224,7 @@ def test_a_repeated_request_gets_the_result_of_the_run_in_progress() -> None:
 def test_a_scheduler_exception_is_returned_as_an_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Otherwise each new pengine would crash on the same input, and the cluster would not report why."""
     monkeypatch.setattr("ha.pe.io.cached_cib.schedule", lambda *_: {}["a fault"])
-    assert "a fault" in decide(Decide(cib(), NOW), InputWriter(inputs(tmp_path)), CachedCib(None)).error
+    assert "a fault" in decide(Decide(cib(), NOW), InputWriter(inputs(tmp_path)), CachedCib(None), UnitRules()).error
 
 
 def test_a_failure_to_create_the_input_folder_does_not_prevent_scheduling(tmp_path: Path) -> None:
@@ -240,5 +247,5 @@ def test_a_decision_leaves_no_garbage(tmp_path: Path) -> None:
 
     gc.collect()
     before = resources()
-    decide(Decide(text, NOW), InputWriter(inputs(tmp_path)), CachedCib(None))
+    decide(Decide(text, NOW), InputWriter(inputs(tmp_path)), CachedCib(None), UnitRules())
     assert resources() == before

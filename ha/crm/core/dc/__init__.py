@@ -41,6 +41,7 @@ Resources
     failed_stops        decides whether a failed stop gets its node fenced; `first_starts` records what has ever run
     migrations          live migrations
     cleanups            deletions of history outside a transition
+    unit_plans          sends the members the guards of their systemd units; `last_runs` records where each has run
     monitor_audit       starts a monitor again that the status has and lrmd lacks
 
 Operators

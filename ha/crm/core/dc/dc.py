@@ -27,6 +27,7 @@ from ha.crm.core.dc.graph_actions import GraphActions
 from ha.crm.core.dc.history import HistoryRecorder
 from ha.crm.core.dc.joins import Joins
 from ha.crm.core.dc.last_quorum import LastQuorum
+from ha.crm.core.dc.last_runs import LastRuns
 from ha.crm.core.dc.migrations import Migrations
 from ha.crm.core.dc.monitor_audit import MonitorAudit
 from ha.crm.core.dc.new_remote_nodes import NewRemoteNodes
@@ -53,6 +54,7 @@ from ha.crm.core.dc.survivor import Survival
 from ha.crm.core.dc.total_outage import TotalOutage
 from ha.crm.core.dc.transition import Transition, TransitionPhase
 from ha.crm.core.dc.triggers import Demand, Triggers
+from ha.crm.core.dc.unit_plans import UnitPlans
 from ha.crm.core.dc.waits import Waits
 from ha.crm.core.dc.wanted_links import WantedLinks
 from ha.crm.core.member.member import Member
@@ -65,7 +67,7 @@ from ha.te.msg import GuestFenced, MaintenanceChanged, RequestAction, Transition
 
 TIMERS = (
     "actions", "alerts", "audit", "cib", "courier", "fail-counts", "fencing", "grace", "join", "last-quorum", "peer",
-    "peer-report", "progress", "reviews", "schedule", "status", "transition",
+    "peer-report", "progress", "reviews", "schedule", "status", "transition", "unit-plans",
 )  # fmt: skip
 """The first words of the names of the DC's timers."""
 
@@ -95,7 +97,8 @@ class Dc:
         self.status = StatusWriter(m.context, m.membership, m.configuration, self.cib, self.actions)
         self.nodes = NodeStates(m.context, m.membership, m.configuration, self.status, m.alerts)
         self.failed_stops = FailedStops(m.configuration, self.status)
-        self.history = HistoryRecorder(m.context, self.status, self.failed_stops)
+        self.last_runs = LastRuns(self.status)
+        self.history = HistoryRecorder(m.context, self.status, self.failed_stops, self.last_runs)
         self.fail_counts = FailCounts(m.context, m.configuration)
         self.joins = Joins(m.context, m.membership, m.role)
         self.migrations = Migrations(m.membership, self.status, self.joins, self.triggers)
@@ -111,6 +114,7 @@ class Dc:
         self.alert_reviews = AlertReviews(m.context, m.timeline, m.alerts)
         self.wanted_links = WantedLinks(m.context, m.configuration)
         self.cleanups = Cleanups(m.context, m.transitions, courier, self.history, self.migrations)
+        self.unit_plans = UnitPlans(m.local, shared, self.last_runs, self.cleanups)
         self.restarts = Restarts()
         self.routes = Routes(m.local, shared)
         self.dispatcher = Dispatcher(m.local, shared, courier, self.routes)
@@ -166,7 +170,7 @@ class Dc:
         for part in (
             self.scheduler, self.dispatcher, self.aborts, self.joins, self.fail_counts, self.fencing, self.recovery,
             self.courier, self.alerts, self.alert_reviews, self.status, self.cib, self.fenced_peer, self.audit,
-            self.progress, self.proof, self.peer_reports, self.returning, self.last_quorum,
+            self.progress, self.proof, self.peer_reports, self.returning, self.last_quorum, self.unit_plans,
         ):  # fmt: skip
             part.close()
 
@@ -302,6 +306,7 @@ class Dc:
             self.properties.write()
             self.recovery.review()
             self.failed_stops.drop_deleted()
+            self.last_runs.keep_only(self._member.configuration.current.has)
 
     def _on_cib_loaded(self, cib: etree._Element) -> None:
         """Bring a freshly loaded CIB up to what this node knows.
@@ -360,6 +365,7 @@ class Dc:
             if not self.remote_nodes.excuse_takeover(node, result):
                 self.fail_counts.count(node, result)
         self.courier.on_rejoined(node)
+        self.unit_plans.on_joined(node)
         self.cleanups.on_rejoined(node, {each.begun.node for each in message.remotes})
         self.dispatcher.on_rejoined(node, message)
         self.results.process_early_reports(node)
@@ -415,6 +421,8 @@ class Dc:
         member = self._member
         self.stalls.on_scheduled()
         may_act = member.role.is_dc and not member.membership.is_in_doubt and member.context.is_linked("tengine")
+        if may_act and not message.error and self.cib.is_ready and self.scheduler.is_current(message):
+            may_act = not self.unit_plans.on_rules(message.units)
         if self.scheduler.on_scheduled(message, may_act=may_act):
             member.election.step_aside(message.error)
         elif not message.error:
@@ -531,6 +539,8 @@ class Dc:
             return  # winning the election restarts the work of the remaining timers
         elif owner == "schedule":
             self.scheduler.on_timer(timer)
+        elif owner == "unit-plans":
+            self.unit_plans.on_timer()
         elif owner == "last-quorum":
             self.graph.end_wait_for_stops()
         elif owner == "audit":

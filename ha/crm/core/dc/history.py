@@ -18,6 +18,7 @@ from ha.cib.language.history import (
     parse_transition_key,
 )
 from ha.crm.core.dc.failed_stops import FailedStops
+from ha.crm.core.dc.last_runs import LastRuns
 from ha.crm.core.dc.status_writer import StatusWriter
 from ha.crm.core.member.context import Context
 from ha.crm.model.history import (
@@ -47,8 +48,9 @@ CHANGES_ROLE = frozenset({"promote", "demote"})
 
 
 class HistoryRecorder:
-    def __init__(self, context: Context, status: StatusWriter, failed_stops: FailedStops) -> None:
+    def __init__(self, context: Context, status: StatusWriter, failed_stops: FailedStops, last_runs: LastRuns) -> None:
         self._context, self._status, self._failed_stops = context, status, failed_stops
+        self._last_runs = last_runs
         self._cancelled_monitors: set[tuple[str, str, str]] = set()
         """The node, resource and entry id of recurring operations that a change of role has ended."""
 
@@ -90,7 +92,9 @@ class HistoryRecorder:
             self._copy.set_lock(node, name, "0")  # the action has no lock attribute if shutdown-lock is off by now
         elif lock := lock_after(result):
             self._copy.set_lock(node, name, lock)
-        return self._drop_finished_pending(node, result) or is_new
+        is_new = self._drop_finished_pending(node, result) or is_new
+        self._last_runs.review(result.resource)
+        return is_new
 
     def _note_container(self, node: str, result: OperationResult) -> None:
         """Store a guest's container, which the scheduler needs after the guest is deleted from the configuration."""
@@ -303,6 +307,8 @@ class HistoryRecorder:
             merged = _with_stored_digests(operations, wanted[name])
             _keep_digests_of_promoted(merged, stored.get(name))
             self._copy.put(node, resources[name], merged)
+            if is_held(merged):
+                self._last_runs.review(resources[name])
         for result in sorted(results, key=lambda each: each.call_id):
             self._note_container(node, result)
         return new_failures

@@ -81,10 +81,14 @@ class Scheduler:
         delay_ms = self._configuration.current.options.transition_delay_ms
         return self._triggers.apply_delay(delay_ms if self._membership.required_view().quorate else 0)
 
+    def is_current(self, message: Scheduled) -> bool:
+        """Return True if the message answers the run that is awaited."""
+        return self._triggers.run is not Run.NONE and message.request_id == self._runs.latest
+
     def on_scheduled(self, message: Scheduled, *, may_act: bool) -> bool:
         """Act on pengine's answer. Return True if it was current and reports a CIB of a newer release."""
         triggers = self._triggers
-        if triggers.run is Run.NONE or message.request_id != self._runs.latest:
+        if not self.is_current(message):
             return False
         self._context.disarm("schedule/answer")
         if not (may_act and triggers.accept_result()):

@@ -47,9 +47,9 @@ from ha.crm.core.member.voter import Voter
 from ha.crm.core.member.watchdog_lease import WatchdogLease
 from ha.crm.core.member.withdrawals import Withdrawals
 from ha.crm.model import stalls
-from ha.crm.msg import JoinAck, Leave, Order, SetAlerts, Stall, Startup
+from ha.crm.msg import JoinAck, Leave, Order, SetAlerts, SetUnitPlan, Stall, Startup, UnitPlanHeld
 from ha.heartbeat.msg import ModuleStatus, Nodes
-from ha.lrm.msg import GetHistory, History, OperationResult
+from ha.lrm.msg import GetHistory, History, OperationResult, UnitPlan
 from ha.rmd.msg import LeaveCluster, WatchdogArmed
 
 
@@ -102,6 +102,7 @@ class Member:
         self.scheduler_runs, self.transitions = Counter(), Counter()
         self._rejected: dict[str, tuple[ViewId, int]] = {}
         """The view and the term of the last action that was rejected from each node."""
+        self._unit_plan: UnitPlan | None = None
 
     def on_linked(self, worker: str) -> None:
         """Resend what a local worker that has started or restarted cannot know."""
@@ -111,6 +112,8 @@ class Member:
             self.shutdown.query_configuration()
             self.standby_writes.on_cib_linked()
         elif worker == "lrmd":
+            if self._unit_plan is not None:
+                self.context.send_to_worker("lrmd", self._unit_plan)
             self.monitor_excuse.resend()
             self.executor.resend(worker)
             self.metadata.resend()
@@ -241,6 +244,12 @@ class Member:
     def on_alerts_section(self, sender: str, message: SetAlerts) -> None:
         if self.role.is_from_dc(sender, message.view, message.term):
             self.alerts.on_section_from_dc(sender, message.xml)
+
+    def on_unit_plan(self, sender: str, message: SetUnitPlan) -> None:
+        if self.role.is_from_dc(sender, message.view, message.term):
+            self._unit_plan = message.plan
+            self.context.send_to_worker("lrmd", message.plan)
+            self.context.send_to_peer(sender, UnitPlanHeld(request_id=message.request_id))
 
     def on_history(self, history: History, *, is_transition_running: bool) -> None:
         """Give lrmd's history to all parts that may have asked for it.

@@ -54,7 +54,10 @@ from ha.lrm.io.unit_drop_ins import ensure_drop_in, remove_drop_in, write_drop_i
 DESTINATION = "org.freedesktop.systemd1"
 BUS = DBusAddress("/org/freedesktop/DBus", bus_name="org.freedesktop.DBus", interface="org.freedesktop.DBus")
 SYSTEMD = DBusAddress(MANAGER_PATH, bus_name=DESTINATION, interface=MANAGER)
-JOB_REMOVED = f"type='signal',sender='{DESTINATION}',interface='{MANAGER}',member='JobRemoved',path='{MANAGER_PATH}'"
+SIGNALS = tuple(
+    f"type='signal',sender='{DESTINATION}',interface='{MANAGER}',member='{member}',path='{MANAGER_PATH}'"
+    for member in ("JobRemoved", "Reloading")
+)
 READ_BYTES = 65_536
 MAX_BUFFERED_BYTES = 16_000_000
 """The limit on an incomplete incoming message, and on outgoing data that the bus has not read."""
@@ -151,6 +154,9 @@ class SystemBus:
         """The results of systemd jobs that ended before a dialogue waited for them, by job path."""
         self._without_drop_in: set[str] = set()
         self._has_seen_systemd = False
+        self._own_reloads = 0
+        self.on_foreign_reload: Callable[[], None] = lambda: None
+        """Called when a daemon-reload begins that this connection has not requested."""
 
     def run(
         self, dialogue: Generator[Step, Any, Answer], timeout_ms: int, on_end: OnEnd, *, is_stop: bool = False
@@ -295,8 +301,10 @@ class SystemBus:
             return
         self._reload_timer = None
         served = self._reloads.begin()
+        self._own_reloads += 1
 
         def reloaded(failure: BusFailure | str | None) -> None:
+            self._own_reloads -= 1
             if isinstance(failure, str):
                 self._note("warning", f"systemd applies changed drop-ins only at its next reload: {failure}")
                 failure = None
@@ -461,7 +469,8 @@ class SystemBus:
                 return self._disconnect(link, f"the system bus rejected the connection: {_refusal(message)}")
             self._call(link, new_method_call(BUS, "GetNameOwner", "s", (DESTINATION,)), owned)
             manager = DBusAddress(MANAGER_PATH, bus_name=DESTINATION, interface=MANAGER)
-            self._call(link, new_method_call(BUS, "AddMatch", "s", (JOB_REMOVED,)), self._log_subscription_error)
+            for rule in SIGNALS:
+                self._call(link, new_method_call(BUS, "AddMatch", "s", (rule,)), self._log_subscription_error)
             self._call(link, new_method_call(manager, "Subscribe"), self._log_subscription_error)
             link.ready = True
             return self._send_waiting(link)
@@ -480,9 +489,12 @@ class SystemBus:
                 if on_answer is not None:
                     on_answer(message)
                     self._send_waiting(link)
-            case MessageType.signal if fields.get(HeaderFields.member) == "JobRemoved":
-                if link.manager and fields.get(HeaderFields.sender) == link.manager:
+            case MessageType.signal if link.manager and fields.get(HeaderFields.sender) == link.manager:
+                member = fields.get(HeaderFields.member)
+                if member == "JobRemoved":
                     self._job_removed(message.body)
+                elif member == "Reloading" and message.body == (True,) and not self._own_reloads:
+                    self.on_foreign_reload()
 
     def _job_removed(self, body: object) -> None:
         """Pass the result in a JobRemoved signal (id, job, unit, result) to its dialogue, or keep it until one asks."""
