@@ -6,7 +6,7 @@ import pytest
 from ha.cib.language.checks import IN_OPERATION, for_operation
 from ha.lib.machine import Finished
 from ha.lrm.core.emergency_stop import STOP_ORDER_WAIT_MS
-from ha.lrm.model.execution import CHECK_JOB_PREFIX, AgentResult, CheckResult, Done, KillAgent, RunCheck
+from ha.lrm.model.execution import CHECK_JOB_PREFIX, AgentResult, AwaitUnitEnd, CheckResult, Done, KillAgent, RunCheck
 from ha.lrm.msg import Account, CancelOperation, ForgetResource, GetAccount
 from ha.rmd.msg import ResourcesStopped, StopResources
 from tests.unit.lrm.world import Behaviour, World, order, told
@@ -32,7 +32,9 @@ class Checked(World):
             if self.service != STUCK:
                 duration_ms = request.check.timeout_ms if self.service == HANGS else 1
                 self.schedule(self.now + duration_ms, lambda: self.give(ended))
-        elif isinstance(request, KillAgent) and request.job.startswith(CHECK_JOB_PREFIX):
+        elif isinstance(request, AwaitUnitEnd):
+            self.unit_watch = operation
+        elif isinstance(request, KillAgent) and request.job.startswith((CHECK_JOB_PREFIX, "unit-end")):
             self.killed.append(request.job)
             self.give(Finished(operation, Done()))
         else:
@@ -169,3 +171,13 @@ def test_an_emergency_stop_does_not_wait_for_the_check():
     world.rmd_says(StopResources())
     world.advance(STOP_ORDER_WAIT_MS + 100)
     assert (world.to_rmd, world.ran()[2:]) == ([ResourcesStopped(failed=[])], ["db stop", "web stop"])
+
+
+@pytest.mark.parametrize("service", [REFUSED, HANGS])
+def test_the_end_of_a_unit_fails_its_start_at_once_and_is_no_failure_of_the_check(service):
+    world = Checked(service).run(order("web", "start", meta=META, agent_class="systemd"), 1_000)
+    world.give(Finished(world.unit_watch, AgentResult(rc=7, exit_reason="it exited with status 1")))
+    world.advance(1)
+    (result,) = world.results()
+    assert (result.rc, result.status, result.exit_reason) == (1, "done", "it exited with status 1")
+    assert not result.failed_checks and not world.jobs
