@@ -16,6 +16,7 @@ from msgspec import Struct
 from ha.cib.language.history import (
     CONNECTION_HOST,
     FIRST_STARTS,
+    LAST,
     LAST_FAILURE,
     SESSION,
     SHOWN,
@@ -24,12 +25,14 @@ from ha.cib.language.history import (
     parse_transition_key,
 )
 from ha.cib.language.parse import parse_own
+from ha.cib.language.restart_requests import REQUESTED, RESTART, restart_state
 from ha.cib.language.survivor import ATTRIBUTE as SURVIVOR
 from ha.cib.language.survivor import Survivor, parse_survivor
 from ha.cib.language.values import boolean, integer
 from ha.cib.model.document import attributes_of
 from ha.crm.model.history import call_id, changed_s, is_held, is_promoted, leaves_active, shows_failure
 from ha.crm.model.history_text import history_text
+from ha.crm.model.restart_requests import with_restart_request
 from ha.lrm.msg import Resource
 from ha.pe.model.commitments import StopCommitment, read_commitment
 
@@ -109,6 +112,10 @@ class ResourceRecord(Struct):
     @property
     def is_locked(self) -> bool:
         return self.lock not in ("", "0")
+
+    @property
+    def is_restart_requested(self) -> bool:
+        return restart_state(self.operations.get(self.resource.id + LAST, {})) == REQUESTED
 
 
 class NodeRecord(Struct):
@@ -279,6 +286,8 @@ class Status:
         """The pairs of node and resource that may have a migrate_to. This index spares each probe and stop a full
         search.
         """
+        self._restarting: set[tuple[str, str]] = set()
+        """The pairs of node and resource that may have an open restart request."""
         self.shown: dict[str, ShownOperation] = {}
         """By transition key."""
         self._newly_shown: dict[str, ShownOperation] = {}
@@ -316,7 +325,23 @@ class Status:
                 status.drop_shown(uname)
             if b"migrate_to" in record.unread:
                 status._migrating.update((uname, name) for name in record.resources)
+            if f' {RESTART}="{REQUESTED};'.encode() in history:
+                status._read_restart_requests(uname)
         return status
+
+    def _read_restart_requests(self, uname: str) -> None:
+        """Index a node's requests. One names an earlier operation if a result has overtaken the operator's write."""
+        for name, stored in self.nodes[uname].resources.items():
+            if RESTART in (entry := stored.operations.get(name + LAST, {})):
+                self._restarting.add((uname, name))
+                self.put(uname, stored.resource, [entry], follows_gap=True)
+
+    def restart_requests(self) -> set[tuple[str, str]]:
+        """Return the node and the resource of each open restart request."""
+        self._restarting = {
+            place for place in self._restarting if (stored := self.find(*place)) and stored.is_restart_requested
+        }
+        return set(self._restarting)
 
     @property
     def cluster_nodes(self) -> dict[str, NodeRecord]:
@@ -381,14 +406,21 @@ class Status:
         self._changed.setdefault(uname, {})
         return True
 
-    def put(self, uname: str, resource: Resource, entries: Iterable[Mapping[str, str]]) -> bool:
-        """Store lrm_rsc_op entries. Return True if any is new or different."""
+    def put(
+        self, uname: str, resource: Resource, entries: Iterable[Mapping[str, str]], *, follows_gap: bool = False
+    ) -> bool:
+        """Store lrm_rsc_op entries. Return True if any is new or different.
+
+        An entry inherits the restart request of the one that it replaces; see `with_restart_request`.
+        """
         record = self.nodes[uname]
         stored = record.resources.setdefault(resource.id, ResourceRecord(resource))
         changed = False
         for entry in entries:
             attributes = dict(entry)
             entry_id = attributes["id"]
+            if (mark := stored.operations.get(entry_id, {}).get(RESTART)) is not None:
+                attributes = with_restart_request(attributes, mark, follows_gap=follows_gap)
             if stored.operations.get(entry_id) != attributes:
                 stored.operations[entry_id] = attributes
                 if attributes.get("operation") == "migrate_to":
@@ -452,7 +484,7 @@ class Status:
                 self.drop_operation(uname, name, entry_id)
             if newer.is_remote and name not in loaded and not kept.operations:
                 self.mark_unknown(uname, kept.resource)
-            self.put(uname, kept.resource, kept.operations.values())
+            self.put(uname, kept.resource, kept.operations.values(), follows_gap=True)
             self.set_lock(uname, name, kept.lock)
             self.set_container(uname, name, kept.container)
             self.set_unverified(uname, name, kept.is_unverified)
@@ -573,6 +605,7 @@ class Status:
             for entry_id in sorted(changed[resource_id]):
                 if entry_id in stored.operations:
                     etree.SubElement(element, "lrm_rsc_op", stored.operations[entry_id])
+                    _forget_ended_restart(stored.operations[entry_id])
         for _, resource, entry in (each for each in self._newly_shown.values() if each.node == uname):
             stored = record.resources.get(resource.id)
             if resource.id not in elements:
@@ -597,8 +630,16 @@ def _read_resource(element: etree._Element) -> ResourceRecord:
         for op in element.iterchildren("lrm_rsc_op")
         if op.get("crm-debug-origin") != SHOWN
     }
+    for entry in operations.values():
+        _forget_ended_restart(entry)
     lock, unverified = element.get("shutdown-lock", ""), element.get(UNVERIFIED, "")
     return ResourceRecord(resource, operations, lock, unverified, element.get("container"))
+
+
+def _forget_ended_restart(entry: dict[str, str]) -> None:
+    """Drop an empty RESTART that the CIB has. Writing it again could overwrite an operator's new request."""
+    if entry.get(RESTART) == "":
+        del entry[RESTART]
 
 
 def _resource_attributes(record: ResourceRecord) -> dict[str, str]:

@@ -278,9 +278,9 @@ class Resource(ABC):
         "must_reconnect", "needs_fencing", "needs_quorum", "needs_unfencing", "next_role", "notify", "operation_metas",
         "operations", "orig_role", "orig_xml", "parameter_cache", "parent", "pending_action", "pending_node",
         "priority", "probed", "promotable", "promotion_priority", "reload", "remote_nesting_allowed",
-        "remote_reconnect_ms", "removed", "removed_launched", "replica_container", "restarting", "score_sum",
-        "start_pending", "stickiness", "stop_if_failed", "stop_unexpected", "this_with", "tickets", "unassigned",
-        "unique", "updating_nodes", "utilization", "with_this", "xml",
+        "remote_reconnect_ms", "removed", "removed_launched", "replica_container", "restart_requested", "restarting",
+        "score_sum", "start_pending", "stickiness", "stop_if_failed", "stop_unexpected", "this_with", "tickets",
+        "unassigned", "unique", "updating_nodes", "utilization", "with_this", "xml",
     )  # fmt: skip
 
     def __init__(self, cluster: Cluster, id: str, xml: Element, orig_xml: Element, parent: Resource | None) -> None:
@@ -289,7 +289,7 @@ class Resource(ABC):
         self.migratable = self.needs_fencing = self.needs_quorum = self.needs_unfencing = self.notify = False
         self.promotable = self.reload = self.remote_nesting_allowed = self.removed = self.removed_launched = False
         self.replica_container = self.restarting = self.start_pending = self.stop_if_failed = False
-        self.must_reconnect = self.stop_unexpected = self.unique = self.updating_nodes = False
+        self.must_reconnect = self.restart_requested = self.stop_unexpected = self.unique = self.updating_nodes = False
         self.unassigned = True
         self.cluster = cluster
         self.id = id

@@ -46,6 +46,7 @@ Resources
 
 Operators
     operator_requests   cleanup, simulated failures and the removal of nodes
+    restart_requests    withdraws an operator's restart that the scheduler cannot carry out
     restarts, waits     resources that keep restarting, and what the DC is waiting for
     startup             which nodes have reported to a DC that has just started
     total_outage        logs that the whole cluster went down

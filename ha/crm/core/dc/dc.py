@@ -40,6 +40,7 @@ from ha.crm.core.dc.proof import Proof
 from ha.crm.core.dc.recovery import Recovery
 from ha.crm.core.dc.remote_history import RemoteRecorder
 from ha.crm.core.dc.remote_nodes import RemoteNodes
+from ha.crm.core.dc.restart_requests import RestartRequests
 from ha.crm.core.dc.restarts import Restarts
 from ha.crm.core.dc.results import Results
 from ha.crm.core.dc.returning_primaries import ReturningPrimaries
@@ -116,6 +117,7 @@ class Dc:
         self.cleanups = Cleanups(m.context, m.transitions, courier, self.history, self.migrations)
         self.unit_plans = UnitPlans(m.local, shared, self.last_runs, self.cleanups)
         self.restarts = Restarts()
+        self.restart_requests = RestartRequests(m.local, shared, self.restarts)
         self.routes = Routes(m.local, shared)
         self.dispatcher = Dispatcher(m.local, shared, courier, self.routes)
         recorder = RemoteRecorder(m.context, self.status, self.history, self.actions)
@@ -188,6 +190,7 @@ class Dc:
             self.remote_nodes.review()
             self.absent_peer.review()
             self.peer_reports.review()
+            self.restart_requests.review(is_idle=self.is_idle and not self.fencing.requests)
             if self._member.membership.required_view().is_survivor:
                 self.properties.write()
         self.status.finish_step(may_wait=self.transition.phase is TransitionPhase.RUNNING)

@@ -306,7 +306,7 @@ class HistoryRecorder:
                 self._copy.drop_operation(node, name, entry_id)
             merged = _with_stored_digests(operations, wanted[name])
             _keep_digests_of_promoted(merged, stored.get(name))
-            self._copy.put(node, resources[name], merged)
+            self._copy.put(node, resources[name], merged, follows_gap=True)
             if is_held(merged):
                 self._last_runs.review(resources[name])
         for result in sorted(results, key=lambda each: each.call_id):

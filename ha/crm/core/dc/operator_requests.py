@@ -87,10 +87,15 @@ class ResourceRequests:
         return [each.resource.id for each in selected if is_reachable or node.is_down or not may_be_active(each)]
 
     def _clear(self, node: str, resource_id: str, member: str, *, is_container: bool) -> None:
-        """Delete one history. A running connection or container keeps its state, or its node would look lost."""
+        """Delete one history. A running connection or container keeps its state, or its node would look lost.
+
+        So does a resource that is about to be restarted, because its last operation has the request.
+        """
         status = self._status.copy
-        carries_node = is_container or status.nodes[node].resources[resource_id].resource.is_connection
-        if member and carries_node and runs_without_failure(status, node, resource_id):
+        record = status.nodes[node].resources[resource_id]
+        carries_node = is_container or record.resource.is_connection
+        keeps_state = record.is_restart_requested or (carries_node and runs_without_failure(status, node, resource_id))
+        if member and keeps_state:
             self._history.verify_again(node, resource_id)
         elif member:
             self._cleanups.request(member, resource_id, "" if member == node else node)

@@ -69,8 +69,12 @@ class Restarts:
         orders = [etree.tostring(each, with_tail=False) for each in _orders(configuration)]
         if orders != self._orders:
             self._orders = orders
-            for series in self._series.values():
-                series.is_excused = True
+            self.excuse()
+
+    def excuse(self) -> None:
+        """Excuse the next start of every resource, because of an operator's order."""
+        for series in self._series.values():
+            series.is_excused = True
 
     def on_result(self, node: str, result: OperationResult, now: Instant, recheck_interval_ms: int) -> None:
         """Take a result into account. Pass each result once."""

@@ -16,6 +16,7 @@ def can_migrate(resource: Resource, current: Node | None) -> bool:
         and resource.managed
         and not resource.failed
         and not resource.start_pending
+        and not resource.restart_requested
         and current is not None
         and ("stop", current) not in resource.in_flight
         and not current.unclean

@@ -79,7 +79,7 @@ def create_role_actions(resource: Resource) -> None:
     promote = False
     if not moving:
         more, promote = _needs_restart(resource, current)
-        stop = stop or more
+        stop = _handle_restart_request(resource, current) or stop or more
     if resource.in_flight and target is not None:
         is_stopping, is_demoting = handle_pending_stop_or_demote(resource, target.node)
         stop, promote = stop or is_stopping, promote or is_demoting
@@ -99,6 +99,16 @@ def _handle_multiply_active(resource: Resource, multiply_active: bool) -> bool:
         MultiplyActive.RESTART,
         MultiplyActive.UNEXPECTED,
     )
+
+
+def _handle_restart_request(resource: Resource, current: Node | None) -> bool:
+    """Return True if an operator's restart is due. It is not if the resource could not start again. An extension."""
+    if not (resource.restart_requested and resource.managed) or current is None or resource.assigned is None:
+        return False
+    if not start_action(resource, resource.assigned, True).has(RUNNABLE):
+        return False
+    stop_action(resource, current, True).give_reason("restart request")
+    return True
 
 
 def _needs_restart(resource: Resource, current: Node | None) -> tuple[bool, bool]:

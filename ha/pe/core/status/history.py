@@ -13,6 +13,7 @@ from ha.cib.language.history import (
     is_cancelled,
     operation_key,
 )
+from ha.cib.language.restart_requests import REQUESTED, restart_state
 from ha.cib.language.scores import MINUS_INFINITY
 from ha.cib.language.stop_bans import read_stop_bans
 from ha.cib.language.values import integer, ms_to_s
@@ -107,6 +108,8 @@ def _read_resource_history(
         cluster.roles_in_doubt.add(resource.top.id)
     if resource.orig_role <= Role.STOPPED:
         _assume_active_if_in_doubt(resource, node, history, findings)
+    elif any(restart_state(operation.element) == REQUESTED for operation in operations):
+        resource.restart_requested = True
     _record_recurring(resource, node, history)
     if is_verified and resource.orig_role is not Role.UNKNOWN:
         _record_probed(resource, node)
