@@ -40,6 +40,8 @@ from ha.cib.model.query import select
 from ha.cib.model.sections import SECTIONS
 
 Right = Literal["", "read", "write", "deny"]
+Exemption = Callable[[etree._Element, set[str]], bool]
+"""Returns True if these attributes may change in an element that the user may only read."""
 _STRENGTH: dict[str, int] = {"": 0, "read": 1, "write": 2, "deny": 3}
 _PLACES = {*SECTIONS, "cluster_property_set", "instance_attributes", "meta_attributes", "utilization"} - {"acls"}
 _COUNTED = ("epoch", "num_updates")
@@ -142,7 +144,7 @@ class Permissions:
         """Return the refusal for an operation on the whole CIB, or None if the user has write access to the root."""
         return None if self._rights[self._root] == "write" else self._refusal("change", self._root)
 
-    def refusal_of_changes(self) -> Refusal | None:
+    def refusal_of_changes(self, is_exempt: Exemption = lambda element, changed: False) -> Refusal | None:
         """Return the refusal for the first change since this object was created that the user had no right to make, or
         None.
         """
@@ -154,7 +156,7 @@ class Permissions:
         chosen = _chosen(self._root, self._permissions) if has_new else {}
         for element in present:
             if element in self._rights:
-                if self._is_changed(element) and self._rights[element] != "write":
+                if self._is_changed(element) and not self._may_change(element, is_exempt):
                     return self._refusal("change", element)
             elif not self._may_create(element, chosen):
                 return self._refusal("create", element)
@@ -165,6 +167,20 @@ class Permissions:
         if element is self._root:
             before, now = ({k: v for k, v in side.items() if k not in _COUNTED} for side in (before, now))
         return before != now or element.getparent() is not self._parents[element]
+
+    def _may_change(self, element: etree._Element, is_exempt: Exemption) -> bool:
+        if self._rights[element] != "read" or element.getparent() is not self._parents[element]:
+            return self._rights[element] == "write"
+        changed = self._attributes[element].items() ^ attributes_of(element).items()
+        return is_exempt(element, {name for name, _ in changed})
+
+    def may_add(self, parent: etree._Element, new: etree._Element) -> bool:
+        """Return True if the user may append `new`, with its descendants, to `parent`. The CIB stays as it is."""
+        parent.append(new)
+        chosen = _chosen(self._root, self._permissions)
+        is_permitted = all(self._may_create(each, chosen) for each in new.iter())
+        parent.remove(new)
+        return is_permitted
 
     def _may_create(self, element: etree._Element, chosen: dict[etree._Element, Right]) -> bool:
         """Return True if the user may create this element. `chosen` is what the old permissions select in the changed

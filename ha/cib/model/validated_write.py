@@ -19,6 +19,7 @@ from ha.cib.model.node_entries import fold_node_names
 from ha.cib.model.operations import perform
 from ha.cib.model.pacemaker_syntax import guard
 from ha.cib.model.references import dangling, duplicates
+from ha.cib.model.restart_rights import RestartRights
 from ha.cib.model.schema import Schema
 from ha.cib.model.ticket_writes import TicketWrite
 from ha.cib.model.web_tokens import entries_of, protect_tokens
@@ -59,7 +60,7 @@ def apply_write(
         transaction = perform(document, write, may_see)
     if tickets is not None:
         tickets.add_stamps(transaction)
-    refusal = _unpermitted(permissions, transaction) if permissions is not None else None
+    refusal = _unpermitted(permissions, transaction, user) if permissions is not None else None
     if tokens is not None:
         refusal = refusal or protect_tokens(transaction, write, user, tokens)
     if is_live and not transaction.is_empty:
@@ -78,7 +79,7 @@ def apply_write(
     return transaction
 
 
-def _unpermitted(permissions: Permissions, transaction: Transaction) -> Refusal | None:
+def _unpermitted(permissions: Permissions, transaction: Transaction, user: User) -> Refusal | None:
     """Return the refusal if the ACLs forbid the transaction, or None. Raising the version by hand needs write on the
     root.
     """
@@ -86,7 +87,8 @@ def _unpermitted(permissions: Permissions, transaction: Transaction) -> Refusal 
     is_by_hand = (
         after.epoch > before.epoch + transaction.touches_configuration or after.num_updates > before.num_updates + 1
     )
-    return permissions.refusal_of_changes() or (permissions.refusal_of_whole() if is_by_hand else None)
+    restarts = RestartRights(transaction.document.root, user)
+    return permissions.refusal_of_changes(restarts.permits) or (permissions.refusal_of_whole() if is_by_hand else None)
 
 
 def _excess(before: Snapshot, after: Snapshot) -> Refusal | None:
