@@ -78,6 +78,7 @@ _ANSWERS = {
     "console|gui|ui|dashboard": "ha web enable",
     "secret|secrets": "cibsecret --help",
     "demo": "ha playground demo",
+    "resource reload": "systemctl reload UNIT on the node where it runs, or: ha resource restart NAME",
     "resource enable": "ha resource start NAME",
     "resource disable|safe-disable": "ha resource stop NAME",
     "resource migrate|relocate|move-with-constraint|promote": "ha resource move NAME NODE",

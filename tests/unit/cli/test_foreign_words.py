@@ -23,6 +23,7 @@ def resolved(words):
         ("resource disable web --wait", "ha resource stop NAME"),
         ("node unstandby n1", "ha node online NODE"),
         ("resource migrate web n2", "ha resource move NAME NODE"),
+        ("resource reload nginx", "systemctl reload UNIT on the node where it runs, or: ha resource restart NAME"),
         ("cluster status", "ha status"),
         ("stonith", "ha fencing --help"),
         ("stonith create power fence_apc", "ha fencing add NAME AGENT"),
