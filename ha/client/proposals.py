@@ -36,7 +36,7 @@ from ha.client.plan.deviations import placements as placements_of
 from ha.client.plan.due_work import with_due_steps
 from ha.client.plan.model import Plan
 from ha.client.plan.outcome import Progress
-from ha.client.source.cib import open_cib
+from ha.client.source.cib import open_cib, write_or_fail
 from ha.client.temporary_moves import TemporaryMove, ended_afterwards
 from ha.config.name_lists import listed
 from ha.config.validation.finding import Finding
@@ -152,21 +152,27 @@ class Proposer:
 
     def propose(
         self, *goals: Goal, configuration: Element | None = None, transient: Sequence[TransientValue] = (),
-        check: bool = False,
+        status: str = "", check: bool = False,
     ) -> Proposal:  # fmt: skip
-        """Plan the editor's writes, or the given <configuration>. With `check`, refuse (78) new mistakes in it."""
+        """Plan the editor's writes, or the given <configuration>. With `check`, refuse (78) new mistakes in it.
+
+        The plan assumes that `status` is merged into the CIB, which is left to the caller.
+        """
         after = readable_configuration(self._draft.root) if configuration is None else configuration
         warnings = self._check(after) if check else ()
         assumed = Draft(self.before)
         for value in transient:
             write_into_status(assumed, value)
+        if status:
+            write_or_fail(assumed, "modify", scope="status", xml=status)
+        assumes = bool(transient or status)
 
         def edit(cib: Element) -> None:
             for old in cib.findall("configuration"):
                 cib.replace(old, copy.deepcopy(after))
 
-        plan = changes.plan_edit(self.root, edit, cib=assumed.root if transient else self.before)
-        if transient and any(step.is_due for step in plan.steps):  # it was made as if the values were set already
+        plan = changes.plan_edit(self.root, edit, cib=assumed.root if assumes else self.before)
+        if assumes and any(step.is_due for step in plan.steps):  # it was made as if the values were set already
             plan = with_due_steps(plan, changes.plan_edit(self.root, lambda _: None, cib=self.before).steps)
         if plan.forecast is not None:  # transient values are written one by one, and the cluster acts in between
             is_firm = plan.forecast.is_firm and not transient

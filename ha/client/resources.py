@@ -22,7 +22,6 @@ from ha.cib.model.sections import configuration_of
 from ha.client import changes, temporary_moves
 from ha.client.constraints import Constraint, configured
 from ha.client.editing import failures, fence_guard, moves, references
-from ha.client.editing import restart as restarting
 from ha.client.editing.check_intervals import shorten_for_new_check
 from ha.client.editing.definitions import require_unused, with_added
 from ha.client.editing.editor import Editor, with_members
@@ -34,11 +33,12 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.outages.blocked import lasting_stops
 from ha.client.outages.model import Assessment
+from ha.client.plan import restart as restarting
 from ha.client.plan.model import configured_name
 from ha.client.plan.outcome import Progress
 from ha.client.proposals import Goal, Proposal, Proposer, Result, commit, enumerate_names, proposes, read_cluster
 from ha.client.resource_list import statuses as statuses
-from ha.client.source.cib import open_cib
+from ha.client.source.cib import opened_cib
 from ha.client.source.durations import DurationError
 from ha.client.source.names import unknown_name
 from ha.client.source.workers import require_running_cluster
@@ -457,20 +457,28 @@ def delete(root: Root, names: Iterable[str]) -> Proposal:
     return proposer.propose(configuration=configuration)
 
 
-def propose_restart(root: Root, name: str, node: str | None = None) -> Proposal:
-    """Return the plan of a restart's first half, the stop. It is for display: `restart` does the work."""
-    proposer = Proposer(root)
-    _configured(proposer.editor, name)
-    with restarting.kept_stopped(proposer.editor, name, proposer.editor.node(node) if node else None):
-        return proposer.propose()
+def prepare_restart(proposer: Proposer, name: str, node: str | None) -> restarting.Restart:
+    """Return the restart of a resource, or fail if it cannot be requested. Nothing is changed."""
+    editor = proposer.editor
+    resource = _configured(editor, name)
+    parts = {each.xml_id for each in view.instances(resource)}
+    if parts & changes.hidden_resources(proposer.root, editor.cluster) and not view.running_nodes(resource):
+        text = f"ACLs hide from this user whether {name} runs, so it cannot be restarted in one step"
+        raise ClientError(Exit.NO_PRIVILEGE, text, f"run: ha resource stop {name}, and then: ha resource start {name}")
+    return restarting.prepare(editor, name, node)
 
 
-def assess_restart(root: Root, name: str, node: str | None = None) -> Assessment:
+def propose_restart(proposer: Proposer, wanted: restarting.Restart) -> Proposal:
+    """Return the plan of a restart. It is for display: `restart` does the work."""
+    return proposer.propose(status=wanted.status_xml())
+
+
+def assess_restart(proposer: Proposer, wanted: restarting.Restart) -> Assessment:
     """Return the harm of a restart that stops a resource which is blocked on a standby, and so cannot start again."""
-    cluster = read_cluster(root)
+    cluster = proposer.editor.cluster
     if not cluster.strays:
         return Assessment()
-    stops = (each for each in propose_restart(root, name, node).plan.steps if each.operation == "stop")
+    stops = (each for each in propose_restart(proposer, wanted).plan.steps if each.operation == "stop")
     return Assessment(tuple(lasting_stops(cluster, {configured_name(each.resource) for each in stops})))
 
 
@@ -485,19 +493,24 @@ def restart(
 ) -> None:
     """Stop a resource and what depends on it, then start them again; with `node`, only a clone's instance there.
 
-    Without `wait`, only the stop is awaited. `timeout_s` applies to the stop and to the start. Without `force`, it
-    fails with 107 if `assess_restart` finds harm.
+    The cluster does that by itself, also if the caller dies, and the configuration stays as it is. Without `wait`, the
+    call returns once the request is stored. Otherwise it fails unless the resource has stopped and runs again within
+    `timeout_s`. Without `force`, it fails with 107 if `assess_restart` finds harm.
     """
     require_running_cluster("a restart")
-    assess_restart(root, name, node).enforce(force)
-    nothing = Proposer(root).propose().plan
-    editor = Editor(open_cib(root, changes.author()))
-    _configured(editor, name)
-    parts = {each.xml_id for each in view.instances(editor.resource(name))}
-    if parts & changes.hidden_resources(root, editor.cluster) and not view.running_nodes(editor.resource(name)):
-        text = f"ACLs hide from this user whether {name} runs, so it cannot be restarted in one step"
-        raise ClientError(Exit.NO_PRIVILEGE, text, f"run: ha resource stop {name}, and then: ha resource start {name}")
-    restarting.restart(editor, name, node, lambda: changes.wait(root, nothing, timeout_s=timeout_s), wait=wait)
+    proposer = Proposer(root)
+    wanted = prepare_restart(proposer, name, node)
+    assess_restart(proposer, wanted).enforce(force)
+    restarting.request(root, wanted, changes.author())
+    if wait:
+        restarting.await_end(root, wanted, timeout_s)
+        check_restart(root, wanted)
+
+
+def check_restart(root: Root, wanted: restarting.Restart) -> None:
+    """Fail unless the requested restart has succeeded. The cluster must be idle."""
+    with opened_cib(root, changes.PROGRAM) as cib:
+        restarting.check_outcome(Editor(cib), wanted)
 
 
 def failed_operations(root: Root, name: str | None = None, node: str | None = None) -> list[FailedOperation]:

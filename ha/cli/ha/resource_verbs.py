@@ -6,14 +6,25 @@ from __future__ import annotations
 import click
 
 from ha.cib.language.node_names import node_key
-from ha.cli.ha.changing import carry_out, deleted, show_or_refuse, show_plan, show_result, waiting, warn_of_idle_timeout
+from ha.cli.ha.changing import (
+    carry_out,
+    deleted,
+    show_actions,
+    show_or_refuse,
+    show_plan,
+    show_result,
+    waiting,
+    warn_of_idle_timeout,
+)
 from ha.cli.ha.conventions import Mode, changed_values, changing_verb, examples, key_values, reading_verb
 from ha.cli.ha.resource_list import print_resources
 from ha.cli.render import terminal
+from ha.cli.render.change_fields import record_plan
 from ha.cli.render.plan import MAX_LISTED
 from ha.cli.render.terminal import Styled
 from ha.client import resources
 from ha.client.process.signals import unwound_by_signals
+from ha.client.proposals import Proposer
 from ha.client.trial import abandoning
 from ha.config.form.export import with_listed_groups
 from ha.config.form.writing import to_yaml
@@ -197,17 +208,20 @@ def stop(names: tuple[str, ...], mode: Mode, root: Root) -> None:
 def restart(name: str, node: str | None, mode: Mode, root: Root) -> None:
     """Stop a resource and start it again.
 
-    Resources that depend on it restart too. With NODE, only a clone's instance there is restarted. --no-wait still
-    waits for the stop.
+    Resources that depend on it restart too. With NODE, only a clone's instance there is restarted. The cluster
+    finishes the restart even if this command is interrupted.
     """
     if mode.dry_run:
-        show_plan(resources.propose_restart(root, name, node))
-        show_or_refuse(resources.assess_restart(root, name, node), force=mode.force, dry_run=True)
-        terminal.line("Then that change would be undone, and the stopped resources would start again.")
+        proposer = Proposer(root)
+        wanted = resources.prepare_restart(proposer, name, node)
+        plan = resources.propose_restart(proposer, wanted).plan
+        record_plan(plan)
+        show_actions(plan)
+        show_or_refuse(resources.assess_restart(proposer, wanted), force=mode.force, dry_run=True)
         return
-    with unwound_by_signals(), terminal.progress(f"restarting {name}"):
+    with terminal.progress(f"restarting {name}"):
         resources.restart(root, name, node, wait=mode.wait, timeout_s=mode.timeout_s, force=mode.force)
-    terminal.line(f"restarted {name}" if mode.wait else f"stopped {name}; the cluster is starting it again")
+    terminal.line(f"restarted {name}" if mode.wait else f"the cluster is restarting {name}")
 
 
 @click.command(epilog=examples("ha resource move web n2", "ha resource move web --for 1h"))

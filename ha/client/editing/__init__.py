@@ -6,7 +6,6 @@ draft       a CIB source in memory, on which `ha` collects the writes of one pla
 moves       move, ban and clear
 values      parameters and meta attributes of a resource
 references  delete elements with all that refers to them
-restart     stop a resource and let it start again
 failures    cleanup
 transient   node attributes that last until the node leaves
 """

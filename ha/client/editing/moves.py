@@ -64,12 +64,12 @@ def prefer(editor: Editor, name: str, node: str, *, promoted: bool = False, end:
 
 def ban(editor: Editor, name: str, node: str, *, promoted: bool = False, end: str | None = None) -> str:
     """Keep a resource, or its promoted role, off `node` until `end`. Returns the constraint's id."""
-    identity = ban_id(editor, name, node)
+    identity = _ban_id(editor, name, node)
     _write(editor, identity, name, node, "-INFINITY", promoted, end)
     return identity
 
 
-def ban_id(editor: Editor, name: str, node: str) -> str:
+def _ban_id(editor: Editor, name: str, node: str) -> str:
     """Return the id for a ban: that of an existing one, which may spell the node differently, or a new one."""
     return next(iter(_bans_on(editor, name, node)), None) or editor.unused_id("cli-ban", name, "on", node)
 

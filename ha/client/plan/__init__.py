@@ -16,4 +16,5 @@ prediction      predicts the actions, in order, until the cluster is idle
 due_work        marks the actions that the cluster would take without the change
 outcome         progress and result, read from the status
 deviations      how that result differs from the prediction
+restart         requests a restart, which changes only the status, and reads its outcome
 """

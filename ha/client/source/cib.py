@@ -172,13 +172,19 @@ class LiveCib:
                 break
         return written
 
+    def write_durable_status(self, xml: str) -> Written:
+        """Merge a <status> into the CIB, and have the members sync it to disk, as they do with the configuration."""
+        return self._write("modify", "status", "", xml, allow_create=False, force=False, user="", durable=True)
+
     def _write(
-        self, operation: Operation, scope: str, xpath: str, xml: str, allow_create: bool, force: bool, user: str
-    ) -> Written:
+        self, operation: Operation, scope: str, xpath: str, xml: str, allow_create: bool, force: bool, user: str,
+        durable: bool = False,
+    ) -> Written:  # fmt: skip
         answer = self._ask(
             lambda name: Write(
                 request_id=name, operation=operation, scope=scope, xpath=xpath, xml=xml, allow_create=allow_create,
                 force=force, user=user or os.environ.get("CIB_user", ""), wants_progress=self._wants_progress,
+                durable=durable,
             ), self.timeout_ms,
         )  # fmt: skip
         if not isinstance(answer, Written):

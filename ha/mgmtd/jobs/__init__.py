@@ -2,7 +2,7 @@
 """Plans, changes, exports and rehearsals, each in a child process of mgmtd.
 
 They need the scheduler and the YAML parser, which would make mgmtd large and slow to answer. A change that has begun
-to write also outlives mgmtd: otherwise killing mgmtd during a restart would leave the resource stopped.
+to write also outlives mgmtd: otherwise killing mgmtd during a deletion would leave the resource disabled.
 
 model      the jobs, and the messages that a child sends
 running    in mgmtd: starts a child and reads its messages

@@ -39,8 +39,8 @@ class Changes:
     async def make(self, job: ChangeJob) -> Answer:
         """Make a change, and return its outcome.
 
-        If a restart, a deletion or a move still has a write to make at the job's timeout, the answer is `pending` and
-        has no entity tag, and the change goes on.
+        If a deletion or a move still has a write to make at the job's timeout, the answer is `pending` and has no
+        entity tag, and the change goes on.
         """
         answer: asyncio.Future[Answer] = asyncio.get_running_loop().create_future()
         task = asyncio.create_task(self._answer(job, answer))

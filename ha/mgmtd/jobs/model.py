@@ -114,7 +114,7 @@ class Writing(Struct, frozen=True, tag=True):
 
     change: Change
     outlasts_timeout: bool
-    """The last write waits for the cluster, as in a restart, a deletion or a move."""
+    """The last write waits for the cluster, as in a deletion or a move."""
 
 
 class Delayed(Struct, frozen=True, tag=True):

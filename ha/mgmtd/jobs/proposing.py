@@ -15,6 +15,7 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.fencing import by_hand, requests
 from ha.client.outages.model import Assessment
+from ha.client.plan import restart as restarting
 from ha.client.proposals import Goal, Proposal, Proposer, enumerate_names
 from ha.config.form.tree import Form
 from ha.mgmtd.jobs.model import Operation
@@ -33,6 +34,8 @@ class Intent(NamedTuple):
     awaits_stop: bool = False
     assessment: Assessment = Assessment()
     """The harm that `act` would do."""
+    check_outcome: Callable[[], None] = lambda: None
+    """Raises ClientError if the idle cluster shows that `act` has failed."""
 
 
 def propose(root: Root, subject: Operation | Form, *, for_writing: bool) -> Intent:
@@ -54,15 +57,13 @@ def propose(root: Root, subject: Operation | Form, *, for_writing: bool) -> Inte
 
 def restart(root: Root, name: str, node: str | None) -> Intent:
     """Plan the restart of a resource."""
-    proposal = replace(resources.propose_restart(root, name, node), goals=(Goal("running", name),))
-    proposal = replace(proposal, plan=replace(proposal.plan, forecast=None))
-    note = "Then this change is undone, and the stopped resources start again."
+    proposer = Proposer(root)
+    wanted = resources.prepare_restart(proposer, name, node)
     return Intent(
-        proposal,
-        (note,),
-        lambda: resources.restart(root, name, node, wait=False, force=True),
-        awaits_stop=True,
-        assessment=resources.assess_restart(root, name, node),
+        resources.propose_restart(proposer, wanted),
+        act=lambda: restarting.request(root, wanted, changes.author()),
+        assessment=resources.assess_restart(proposer, wanted),
+        check_outcome=lambda: resources.check_restart(root, wanted),
     )
 
 

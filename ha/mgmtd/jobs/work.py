@@ -157,6 +157,10 @@ class Work:
             return replace(shown, notes=shown.notes + texts)
         if not job.wait:
             return shown
+        try:
+            intent.check_outcome()
+        except ClientError as error:
+            result = replace(result, failures=(str(error), *result.failures))
         return replace(
             shown, outcome="failed" if result.failures else "done", failures=self._about_failures(result.failures),
             placements=tuple(model.Moved(each.resource, each.before, each.after) for each in result.placements),

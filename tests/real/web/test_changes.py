@@ -186,14 +186,31 @@ def test_a_mistake_names_its_line_and_key(api):
     assert ":4: resources.web.monitor: " in answer(api.post("/v1/plan", content=text), 422)["cause"]
 
 
+def recorded(cluster, action):
+    return [each.action for each in cluster.events()].count(action)
+
+
+def test_a_restart_fails_if_a_stop_overtakes_it(api, cluster):
+    cluster.add_recorder("slow", stop_delay=3)
+    cluster.run("n1", "crm_resource", "--wait")
+    stops = recorded(cluster, "stop")
+    with ThreadPoolExecutor() as threads:
+        restart = threads.submit(api.post, "/v1/resources/slow/restart")
+        wait_for(lambda: recorded(cluster, "stop") > stops, "the stop begins")
+        cluster.run("n1", "ha", "resource", "stop", "slow")
+        change = answer(restart.result())
+    assert change["outcome"] == "failed" and "disabled during the restart" in change["failures"][0]
+
+
 def test_a_restart_outlives_mgmtd_and_a_deletion_its_request(api, cluster, token):
     cluster.add_recorder("slow", stop_delay=2)
     cluster.run("n1", "crm_resource", "--wait")
+    starts = recorded(cluster, "started")
     with serving(cluster.folder / "second.log", "--playground", cluster.layout.folder) as second:
         with second.client(token) as client:
             assert answer(client.post("/v1/resources/slow/restart?timeout=1"), 202)["outcome"] == "pending"
         os.kill(second.process.pid, signal.SIGKILL)
-    wait_for(lambda: [each.action for each in cluster.events()].count("started") == 2, "the end of the restart")
+    wait_for(lambda: recorded(cluster, "started") == starts + 1, "the end of the restart")
     cluster.settle()
     assert "Stopped" not in stored(cluster) and cluster.where("slow")
 

@@ -6,8 +6,6 @@ import time
 import pytest
 
 from ha.cli.compat import crm_attribute, crm_resource
-from ha.client.editing import restart
-from ha.client.editing.editor import Editor
 from ha.client.secrets import stored
 from ha.client.source.cib import open_cib
 from ha.client.source.xml_input import parsed
@@ -123,16 +121,6 @@ def test_the_resource_with_the_definition_and_a_user_stop_together(file, use, na
     ha(f"resource stop {names}")
     assert [each["target-role"] for each in of_resources(file, "meta_attributes")] == ["Stopped", "Stopped"]
     assert file.read_text().count('name="target-role"') == 2
-
-
-@pytest.mark.parametrize("name", ["target-role", "priority"])
-def test_a_restart_spares_the_users_of_a_set(file, name):
-    write_resources(file, "meta_attributes", name, "set", "Started")
-    file.write_text(file.read_text().replace(RULE, ""))
-    before = of_resources(file, "meta_attributes")
-    with restart._disabled(Editor(open_cib(Root.choose(), "test")), "a"):
-        assert of_resources(file, "meta_attributes") == [before[0] | {"target-role": "Stopped"}, before[1]]
-    assert of_resources(file, "meta_attributes") == before
 
 
 @pytest.mark.parametrize("use", ["pair", "set"])

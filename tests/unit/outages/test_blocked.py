@@ -64,7 +64,7 @@ def test_nor_may_it_be_abandoned(start):
 
 
 def test_another_resource_may_restart(start):
-    assert not resources.assess_restart(start(resources=TWO, prepare=blocked_on("n3")).root, "app").harms
+    assert not proposing.restart(start(resources=TWO, prepare=blocked_on("n3")).root, "app", None).assessment.harms
 
 
 @pytest.mark.parametrize("name", ["n1", "n3"])

@@ -52,10 +52,14 @@ def fail(session: Session) -> None:
 def wait(session: Session) -> None:
     """Run --wait: wait until the cluster is idle. The exit code is 124 if that takes longer than --timeout."""
     require_running_cluster("waiting")
-    timeout_s = _seconds(session.options.timeout) if session.options.timeout else DEFAULT_WAIT_S
+    timeout_s = wait_timeout_s(session)
     with CommandError.wrapping(NotConnected, Exit.NOT_CONNECTED):
         if not await_idle(session.root, time.monotonic() + timeout_s):
             raise CommandError(Exit.TIMEOUT, f"the cluster was still busy after {timeout_s:g} s; see ha status")
+
+
+def wait_timeout_s(session: Session) -> float:
+    return _seconds(session.options.timeout) if session.options.timeout else DEFAULT_WAIT_S
 
 
 def _seconds(text: str) -> float:
