@@ -101,12 +101,9 @@ class AgentFiles:
     def command_to_disable(self, agent: Agent) -> str:
         """Return the command that keeps a unit or init script from starting at boot, or "" if it does not start then.
 
-        Only the links that `systemctl enable` and `update-rc.d` make count, since only those can be removed. A unit of
-        the classes systemd and service needs no command, because the cluster guards and disables it.
+        Only the links that `systemctl enable` and `update-rc.d` make count, since only those can be removed.
         """
-        if agent.agent_class in UNIT_CLASSES and self._has_unit(agent.type):
-            return ""
-        if agent.agent_class == "lsb" and self._has_unit(agent.type):
+        if agent.agent_class in (*UNIT_CLASSES, "lsb") and self._has_unit(agent.type):
             unit = self._enabled_unit(unit_name(agent.type))
             return f"systemctl disable {shlex.quote(unit)}" if unit else ""
         if agent.agent_class in ("service", "lsb") and "/" not in agent.type:

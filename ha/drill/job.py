@@ -133,7 +133,7 @@ class Examination:
         }
 
     def _command_to_disable(self, unit: str) -> str:
-        return self._agents.command_to_disable(Agent("lsb", "", unit))  # like a unit that has no guard
+        return self._agents.command_to_disable(Agent("systemd", "", unit))
 
     def _starts_of(self, subject: Subject) -> Starts:
         names = (subject.resource.id, *subject.creators)
@@ -164,6 +164,7 @@ class Examination:
                 return Facts(unit_state=unit.load_state)
             return Facts(
                 unknown_accounts=unit.unknown_accounts(),
+                command_to_disable=self._agents.command_to_disable(agent),
                 unusable_units=unit.unusable,
                 mount_units=unit.mount_units,
                 unit_files=tuple(each for each in unit.files if is_below(each, ("/etc", "/run"))),

@@ -19,6 +19,8 @@ from ha.pe.model.enums import Discovery
 from ha.pe.model.roles import Role
 from ha.pe.view import primitives, view_of
 
+GUARDED_CLASSES = ("systemd", "service")
+
 
 def possible_nodes(cluster: Cluster) -> dict[str, frozenset[str]]:
     """Return the names of the nodes on which each primitive may run or is active, by its id in the configuration.
@@ -61,9 +63,13 @@ def matters_at_boot(resource: Resource, node: str, possible: Collection[str]) ->
 
     `possible` has the primitive's `possible_nodes`. The cluster wants the service on that node anyway if no other may
     run it, or if it is a clone with an instance for each. Maintenance passes, so it does not count as unmanaged.
+
+    A systemd unit other than a mount has a guard on all of `possible`. Elsewhere it matters only if a probe finds it.
     """
     if not (resource.managed or resource.maintenance):
         return False
+    if resource.xml.get("class") in GUARDED_CLASSES and not resource.xml.get("type", "").endswith(".mount"):
+        return node not in possible and any(each.name == node for each in resource.probed.values())
     clone = resource.outermost
     instances = clone.clone_max if isinstance(clone, Clone) else 1
     return node not in possible or instances < len(possible)

@@ -10,23 +10,25 @@ Only the configuration is read, so that no failure or attribute takes a guard aw
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
 from lxml import etree
 
 from ha.cib.language import scores
 from ha.cib.language.element import Element
 from ha.cib.language.parse import parse_own
+from ha.cib.language.values import is_true
 from ha.pe.core.configuration.resources import is_disabled
+from ha.pe.core.constraints.section import read_constraints
 from ha.pe.core.kinds.clone import Clone
 from ha.pe.core.kinds.group import Group
 from ha.pe.core.reading import read
 from ha.pe.model.cluster import Cluster, Resource
+from ha.pe.model.roles import Role
 from ha.pe.msg import UnitRule
-from ha.pe.possible_nodes import possible_nodes
+from ha.pe.possible_nodes import GUARDED_CLASSES, possible_nodes
 from ha.pe.view import primitives
 
-GUARDED_CLASSES = ("systemd", "service")
 _CLASSES = (*GUARDED_CLASSES, "lsb")
 """An init script gets no guard. It is listed because its unit must not count as a part of another resource."""
 _HAS_UNIT = re.compile(rb' class="(?:systemd|service)"')
@@ -59,22 +61,43 @@ class UnitRules:
 
 def _rules(cluster: Cluster) -> Iterator[UnitRule]:
     possible = possible_nodes(cluster)
+    everywhere = _clones_for_all_nodes(cluster, possible)
     seen: set[str] = set()
     for resource in primitives(cluster.resources):
         if resource.xml.get("class") in _CLASSES and not resource.is_bundled and resource.xml_id not in seen:
             seen.add(resource.xml_id)
-            yield _rule(resource, possible[resource.xml_id])
+            is_guarded = resource.xml.get("class") in GUARDED_CLASSES and resource.outermost not in everywhere
+            yield _rule(resource, possible[resource.xml_id] if is_guarded else frozenset())
 
 
-def _rule(resource: Resource, possible: frozenset[str]) -> UnitRule:
-    outermost, parent = resource.outermost, resource.parent
-    runs_everywhere = isinstance(outermost, Clone) and outermost.clone_max >= len(possible)
-    is_guarded = resource.xml.get("class") in GUARDED_CLASSES and not runs_everywhere
-    nodes = [
-        node for node in resource.cluster.nodes if is_guarded and node.name in possible and not node.is_remote_kind
+def _clones_for_all_nodes(cluster: Cluster, possible: Mapping[str, frozenset[str]]) -> set[Resource]:
+    """Return the clones that have an instance for each of their nodes, and need not follow one that has fewer."""
+    clones = {
+        each
+        for each in cluster.resources
+        if isinstance(each, Clone) and all(each.clone_max >= len(possible[x.xml_id]) for x in primitives([each]))
+    }
+    if clones:
+        read_constraints(cluster)
+    bonds = [
+        each
+        for each in cluster.colocations
+        if each.score >= scores.INFINITY and each.dependent_role is Role.UNKNOWN and each.node_attribute == "#uname"
     ]
+    while confined := clones & {
+        each.dependent.outermost
+        for each in bonds
+        if each.primary.outermost not in clones or each.primary_role is Role.PROMOTED
+    }:
+        clones -= confined
+    return set(clones)
+
+
+def _rule(resource: Resource, guarded_on: frozenset[str]) -> UnitRule:
+    nodes = [node for node in resource.cluster.nodes if node.name in guarded_on and not node.is_remote_kind]
     # A resource that is stopped on a node in maintenance starts elsewhere, unless it is disabled.
-    unmanaged = [node for node in nodes if not resource.managed or (node.maintenance and is_disabled(resource))]
+    in_maintenance = [node for node in nodes if is_true(node.attributes.get("maintenance")) and is_disabled(resource)]
+    unmanaged, parent = in_maintenance if resource.managed else nodes, resource.parent
     return UnitRule(
         resource_id=resource.xml_id,
         agent_type=resource.xml.get("type") or "",

@@ -69,8 +69,9 @@ def has_started(cluster, node, unit):
 @pytest.mark.gate
 def test_a_unit_from_its_guard_to_the_removal_of_the_cluster():
     files = {
-        "app.service": SLEEPS + "[Unit]\nWants=worker.service\n" + AT_BOOT + "Alias=alias.service\n",
+        "app.service": SLEEPS + "[Unit]\nWants=worker.service pool@1.service\n" + AT_BOOT + "Alias=alias.service\n",
         "worker.service": "[Unit]\nPartOf=app.service\n" + SLEEPS + "ExecStop=sleep 1\n" + services.RECORDING,
+        "pool@.service": "[Unit]\nPartOf=app.service\n" + SLEEPS,
         "client.service": "[Unit]\nRequires=app.service\nAfter=app.service\n" + SLEEPS,
         "eager.service": "[Unit]\nWants=app.service\n" + SLEEPS + AT_BOOT,
         "agent.service": SLEEPS + AT_BOOT,
@@ -82,17 +83,19 @@ def test_a_unit_from_its_guard_to_the_removal_of_the_cluster():
         apply(cluster, 'resources: {shop: {agent: "systemd:alias"}, agent: {agent: "systemd:agent", clone: true}}')
         assert cluster.hosts_of("app") == ["n1"], "a running copy is found, and stays"
 
-        assert not [unit for unit in ("app", "worker", "client") if starts(cluster, "n2", unit)]
+        assert not [unit for unit in ("app", "worker", "pool@2", "client") if starts(cluster, "n2", unit)]
         cluster.run("n2", "systemctl start app")  # a package's script must not fail
         assert "only the Heartbeat cluster lab starts it" in cluster.run("n2", "journalctl --unit app")
         assert "ha node unguard shop" in cluster.run("n2", "journalctl --unit worker")
         cluster.run("n1", "systemctl restart app && systemctl is-active app worker && systemctl start client")
+        assert starts(cluster, "n1", "pool@2")
         for links in cluster.run_on_all("ls /etc/systemd/system/multi-user.target.wants"):
             assert "app.service" not in links and "agent.service" in links
         assert warnings(cluster) == []
 
         cluster.run("n1", "ha resource move shop n2")  # the witness sees whether the workers overlap
-        assert cluster.hosts_of("worker") == ["n2"] and not starts(cluster, "n1", "app")
+        assert cluster.hosts_of("worker") == ["n2"] and not cluster.hosts_of("pool@2")
+        assert not starts(cluster, "n1", "app")
         reboot(cluster, "n1")
         assert state(cluster, "n1", "eager") == "active" and not has_started(cluster, "n1", "app")
 
@@ -141,6 +144,7 @@ def test_the_guard_goes_with_the_resource_and_spares_a_node_that_is_banned_for_g
 
 def test_the_scheduled_job_of_the_manual():
     files = {block.file: block.text for block in blocks(JOB_PAGE) if block.file}
+    files["invoices.service"] += "[Unit]\nRefuseManualStop=yes\n"
     files["invoices.timer"] = files["invoices.timer"].replace("02:00", "*:*:0/20\nAccuracySec=1s\nPersistent=true")
     files["/usr/local/bin/invoices"] = (
         "#!/bin/sh\ndate +%S >>/run/runs\n[ ! -e /run/long ] || sleep 600\n[ ! -e /run/bad ]\n"
@@ -175,6 +179,7 @@ def test_a_start_that_crashes_makes_way_for_the_third_node_at_once():
     }
     with booted(image_for("heartbeat"), 3) as cluster, cluster.disturbing(*cluster.nodes):
         form(cluster, files)
+        cluster.run_on_all("ln -s ../init.d/old /etc/rc2.d/S01old")
         apply(
             cluster,
             """
@@ -195,6 +200,7 @@ def test_a_start_that_crashes_makes_way_for_the_third_node_at_once():
         assert "exited with status 3" in reasons and "no login for password=" in reasons and "hunter2" not in reasons
 
         (node,) = cluster.hosts_of("old")
+        cluster.run_on_all("ls /etc/rc2.d/K01old")
         daemon = cluster.run(node, "pgrep -fx 'sleep 777'")
         cluster.run(node, f"kill {daemon}")
         await_true(

@@ -38,7 +38,8 @@ def unguard(names: tuple[str, ...], root: Root) -> None:
         terminal.line("no unit has a guard on this node")
         return
     terminal.line(f"systemctl may now start {listed(sorted({guard.unit for guard in chosen}))} on this node")
-    terminal.line("If the cluster runs here, have it probe what you start: ha resource cleanup RESOURCE")
+    terminal.line("First make sure that no other node runs them, or they run twice.")
+    terminal.line("If the cluster runs here, it notices your start only after: crm_resource --refresh")
 
 
 def _is_named(guard: unit_guards.Guard, name: str) -> bool:

@@ -22,7 +22,7 @@ from ha.config.validation.parameter_values import address_parameter, parse_addre
 from ha.config.validation.parameters import PARAMETERS
 from ha.config.validation.tree import Tree, label
 from ha.lib.masking import mask_value
-from ha.lrm.model.units import resource_name
+from ha.lrm.model.units import UNIT_CLASSES, resource_name
 from ha.pe.model.document import CibError
 from ha.pe.possible_nodes import matters_at_boot, possible_nodes
 from ha.pe.view import primitives, view_of
@@ -55,7 +55,7 @@ def conflict_findings(tree: Tree, catalog: Catalog) -> Iterator[Finding]:
             continue
         if agent.agent_class in _SERVICE_CLASSES and (command := catalog.command_to_disable(agent)):
             is_cloned = next(primitive.iterancestors("clone"), None) is not None
-            if not (is_cloned and label(primitive) in harmless()):
+            if not ((is_cloned or agent.agent_class in UNIT_CLASSES) and label(primitive) in harmless()):
                 yield _enabled(label(primitive), agent, command)
         for claim in _claims(agent, tree.values(primitive, PARAMETERS), catalog.known_metadata(agent)):
             first = owners.setdefault(claim.identity, primitive)

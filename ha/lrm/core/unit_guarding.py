@@ -3,6 +3,9 @@
 
 Without a permit, `systemctl restart` would only stop a unit. An unmanaged unit that has no guard yet gets none where it
 runs, because nothing else would start it after a reboot.
+
+A probe finds what has run before a resource's first guard. A part that is installed later gets no probe, so it is
+stopped here if it runs without its resource.
 """
 
 from __future__ import annotations
@@ -13,9 +16,10 @@ from typing import Any
 from msgspec import Struct
 
 from ha.lrm.core.unit_jobs import table_rows
+from ha.lrm.core.unit_parts import related_units
 from ha.lrm.core.unit_services import Service, read_parts
 from ha.lrm.core.unit_steps import Ask, ReadHolders, SetPermits, Step
-from ha.lrm.model.unit_parts import is_guardable
+from ha.lrm.model.unit_parts import is_guardable, template_of
 from ha.lrm.model.units import STOPPED_STATES
 
 BOOT_TARGETS = ("multi-user", "graphical", "default", "sockets", "timers", "paths")
@@ -27,6 +31,7 @@ class Coverage(Struct, frozen=True):
     units: tuple[str, ...] = ()
     main_name: str = ""
     """The name by which systemd's links enable the resource's unit, which the resource may name by an alias."""
+    stopped: tuple[str, ...] = ()
 
 
 def cover(
@@ -40,16 +45,52 @@ def cover(
     if "@." in unit:
         return Coverage()
     lasting = [part.unit for part in (yield from read_parts(service)) if part.is_lasting]
-    has_permit = unit in (yield ReadHolders(unit))
+    further = yield from _further_parts(service, lasting)
     rows = yield from table_rows(Ask("ListUnitsByNames", "as", ([unit, *lasting],)), length=10)
+    has_permit = unit in (yield ReadHolders(unit))
     counts_jobs = has_permit or not is_guarded  # otherwise a job is a start that the guard is about to skip
     running = tuple(name for name, row in zip((unit, *lasting), rows, strict=False) if _runs(row, counts_jobs))
-    if not is_busy():
-        is_wanted = managed.yields or (has_permit and not ends_yield) or unit in running
-        yield SetPermits(unit, service.members if is_wanted else running)
-    if managed.is_unmanaged and not is_guarded and (running or managed.yields):
-        return Coverage()
-    return Coverage(tuple(filter(is_guardable, (unit, *lasting))), str(rows[0][0]) if rows else unit)
+    is_left_alone = managed.is_unmanaged and not is_guarded and (running or managed.yields)
+    service.guarded = () if is_left_alone else (*filter(is_guardable, (unit, *lasting)), *further)
+    strays: tuple[str, ...] = ()
+    if managed.yields or (has_permit and not ends_yield) or unit in running:
+        if has_permit or not is_busy():
+            yield SetPermits(unit, service.permitted)
+    elif not is_busy():
+        strays = (yield from _strays(unit, running)) if is_guarded and not managed.is_unmanaged else ()
+        yield SetPermits(unit, tuple(each for each in running if each not in strays))
+    for part in strays:
+        yield Ask("StopUnit", "ss", (part, "replace"))
+    return Coverage(service.guarded, str(rows[0][0]) if rows else unit, strays)
+
+
+def _strays(unit: str, running: tuple[str, ...]) -> Generator[Step, Any, tuple[str, ...]]:
+    """Return the running parts that nobody has permitted, neither by their own name nor by that of their resource."""
+    found = []
+    for part in filter(is_guardable, running) if not (yield ReadHolders(unit, with_operator=True)) else ():
+        if not (yield ReadHolders(part, with_operator=True)):
+            found.append(part)
+    return tuple(found)
+
+
+def _further_parts(service: Service, loaded: list[str]) -> Generator[Step, Any, list[str]]:
+    """Return the parts that systemd has not loaded: those that were found before, and templates for all instances."""
+    resources, owners = service.planned.units, {service.unit, *loaded}
+    templates = {template_of(each) for each in loaded} - {""}
+    candidates = (templates | set(service.guarded)) - owners - resources.keys()
+    if candidates:
+        owners.update((yield from related_units(service.unit, "Names")))
+    found = []
+    for name in sorted(candidates):
+        example = name.replace("@.", "@any-instance.")
+        is_taken = example != name and any(template_of(each) == name for each in resources)
+        if (
+            is_guardable(example)
+            and not is_taken
+            and owners.intersection((yield from related_units(example, "PartOf")))
+        ):
+            found.append(name)
+    return found
 
 
 def _runs(row: tuple[Any, ...], counts_jobs: bool) -> bool:

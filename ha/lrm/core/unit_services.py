@@ -11,6 +11,7 @@ A failed part is no failure of the resource: a job that fails on one node usuall
 
 from __future__ import annotations
 
+import zlib
 from collections.abc import Generator
 from typing import Any
 
@@ -23,6 +24,7 @@ from ha.lrm.core.unit_steps import (
     NO_SUCH_UNIT,
     TIMER,
     UNIT,
+    UNIT_EXISTS,
     Ask,
     EndLift,
     Pause,
@@ -34,7 +36,7 @@ from ha.lrm.core.unit_steps import (
 )
 from ha.lrm.core.units import STATE_POLL_MS, Dialogue, UnitOutcome
 from ha.lrm.model import codes
-from ha.lrm.model.unit_parts import is_guardable
+from ha.lrm.model.unit_parts import TRIGGERS, is_guardable, part_relations
 from ha.lrm.model.unit_plans import PlannedUnits
 from ha.lrm.model.units import unit_path
 
@@ -46,12 +48,19 @@ class Service(Struct):
 
     unit: str
     planned: PlannedUnits
+    guarded: tuple[str, ...] = ()
+    """Its units that have a guard. systemd names a part only while it has loaded it."""
     parts: list[Part] | None = None
     """As they were last found. A recurring monitor does not ask for them again."""
 
     @property
     def members(self) -> tuple[str, ...]:
         return (self.unit, *(part.unit for part in self.parts or ()))
+
+    @property
+    def permitted(self) -> tuple[str, ...]:
+        """The units that may start while the resource runs on this node."""
+        return (*self.members, *self.guarded)
 
 
 def action(operation: str, service: Service, *, is_recurring: bool = False) -> Dialogue:
@@ -92,7 +101,7 @@ def _required(unit: str) -> Generator[Step, Any, list[str]]:
 
 def _start(operation: str, service: Service) -> Dialogue:
     parts = yield from read_parts(service)
-    yield SetPermits(service.unit, service.members)
+    yield SetPermits(service.unit, service.permitted)
     if missing := (yield from _await_requirements(service)):
         reason = f"{service.unit} requires {missing}, which the cluster does not run on this node"
         return UnitOutcome(codes.ERR_GENERIC, f"{reason}: put their resources into one group")
@@ -141,7 +150,7 @@ def _stop(service: Service) -> Dialogue:
     """Stop the unit and its parts. Without their permits, nothing can start them again meanwhile."""
     yield SetPermits(service.unit, ())
     before = yield from read_parts(service)  # systemd forgets some relations of a unit that has stopped
-    yield EndLift(service.members)
+    yield EndLift(service.permitted)
     outcome = yield from units.action("stop", service.unit)
     if outcome.rc != codes.SUCCESS:
         return outcome
@@ -160,9 +169,26 @@ def _stop_part(part: Part) -> Dialogue:
     except Refused as refusal:
         if refusal.name != ONLY_BY_DEPENDENCY:
             raise
+    if not (yield from units.has_ended(part.unit)):
+        yield from _stop_by_conflict(part.unit)
     while not (yield from units.has_ended(part.unit)):
         yield Pause(STATE_POLL_MS, f"{part.unit} to end, which has RefuseManualStop=yes")
     return UnitOutcome(codes.SUCCESS)
+
+
+def _stop_by_conflict(unit: str) -> Generator[Step, Any, None]:
+    """Stop a unit that only a dependency may stop, by starting an empty transient unit that conflicts with it."""
+    settings = [
+        ("Conflicts", ("as", [unit])),
+        ("DefaultDependencies", ("b", False)),
+        ("ExecStart", ("a(sasb)", [("/bin/true", ["true"], False)])),
+    ]
+    name = f"heartbeat-stop-{zlib.crc32(unit.encode()):08x}.service"
+    try:
+        yield Ask("StartTransientUnit", "ssa(sv)a(sa(sv))", (name, "replace", settings, []))
+    except Refused as refusal:
+        if refusal.name != UNIT_EXISTS:  # the call is a repetition
+            raise
 
 
 def _serves_another(part: Part, service: Service) -> Generator[Step, Any, bool]:
@@ -175,6 +201,11 @@ def _serves_another(part: Part, service: Service) -> Generator[Step, Any, bool]:
 
 
 def _probe(service: Service) -> Dialogue:
+    may_be_dormant = TRIGGERS not in part_relations(service.unit) and not service.planned.yields(service.unit)
+    if may_be_dormant and (yield from units.is_dormant(service.unit)):
+        yield SetPermits(service.unit, ())
+        yield EndLift(service.permitted)
+        return UnitOutcome(codes.NOT_RUNNING)
     outcome = yield from units.action("monitor", service.unit)
     if outcome.rc not in (codes.SUCCESS, codes.NOT_RUNNING):
         return outcome
@@ -184,8 +215,8 @@ def _probe(service: Service) -> Dialogue:
             if not (yield from _serves_another(part, service)) and not (yield from units.has_ended(part.unit)):
                 return UnitOutcome(codes.ERR_GENERIC, f"{service.unit} does not run, but its part {part.unit} does")
     is_permitted = outcome.rc == codes.SUCCESS or service.planned.yields(service.unit)
-    yield SetPermits(service.unit, service.members if is_permitted else ())
-    yield EndLift(service.members)
+    yield SetPermits(service.unit, service.permitted if is_permitted else ())
+    yield EndLift(service.permitted)
     return outcome
 
 
@@ -194,10 +225,11 @@ def _monitor(service: Service) -> Dialogue:
     if outcome.rc != codes.SUCCESS:
         return outcome
     parts = service.parts if service.parts is not None else (yield from read_parts(service))
-    yield SetPermits(service.unit, service.members)
+    yield SetPermits(service.unit, service.permitted)
     for part in (each for each in parts if each.is_lasting):
         if (yield from get_property(part.path, UNIT, "ActiveState", str)) == "failed":
             is_job = service.unit.endswith((".timer", ".path"))
             what = f"the last run of {part.unit}" if is_job else f"its part {part.unit}"
-            return UnitOutcome(codes.DEGRADED, f"{what} has failed (see on that node: systemctl status {part.unit})")
+            remedy = f"on that node, see `systemctl status {part.unit}`, and then start it or use reset-failed"
+            return UnitOutcome(codes.DEGRADED, f"{what} has failed ({remedy})")
     return outcome

@@ -207,6 +207,18 @@ def has_ended(unit: str) -> Generator[Step, Any, bool]:
     return state in STOPPED_STATES and not (yield from remaining_processes(unit, path))
 
 
+def is_dormant(unit: str) -> Generator[Step, Any, bool]:
+    """Return True for an installed unit that systemd has not loaded. It then has no process, and nothing is PartOf= it.
+
+    systemd loads such a unit again for each call, so these few make the probes of a standby several times cheaper.
+    """
+    if (yield from _find("GetUnit", unit)) or not (path := (yield from _find("LoadUnit", unit))):
+        return False
+    if (yield from get_property(path, UNIT, "LoadState", str)) != "loaded":
+        return False
+    return not (yield from _find("GetUnit", unit))  # a new alias may have turned out to name a running unit
+
+
 def main_pid(unit: str) -> Generator[Step, Any, int]:
     """Return the pid of a service's main process, or 0 if it has none."""
     path = yield from _find("GetUnit", unit)

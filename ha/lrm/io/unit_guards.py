@@ -59,7 +59,8 @@ class UnitGuards:
 
     def service(self, unit: str) -> Service:
         if unit not in self._services:
-            self._services[unit] = Service(unit, self.planned)
+            guarded = tuple(sorted(guard.unit for guard in self._listed if guard.owner == unit))
+            self._services[unit] = Service(unit, self.planned, guarded)
         return self._services[unit]
 
     def is_awaited(self, unit: str) -> bool:
@@ -127,6 +128,9 @@ class UnitGuards:
                 if not refusal.name.startswith(("org.freedesktop.systemd1.", INVALID_ARGUMENTS)):
                     raise
                 self._loop.note("warning", f"cannot guard {unit}, so it may be started beside the cluster: {refusal}")
+                continue
+            for part in found[unit].stopped:
+                self._loop.note("warning", f"stopping {part}, a new part of {unit}, which does not run on this node")
         return found
 
     def _on_examined(
@@ -191,11 +195,15 @@ def _reload() -> Generator[Step, Any, None]:
 
 
 def _disable(root: Root, is_part: dict[str, bool], resources: Collection[str]) -> list[str]:
-    """Remove the links by which targets start these units, and return the units that had any. Raises OSError."""
+    """Remove the links by which a boot starts these units, and return the units that had any. Raises OSError."""
     disabled = set()
     for folder in (each for kind in ("wants", "requires") for each in root.path(LINKS).glob(f"*.target.{kind}")):
         for unit in is_part.keys() & os.listdir(folder):
             if is_boot_link(folder.stem, is_part=is_part[unit], resources=resources):
                 (folder / unit).unlink()
                 disabled.add(unit)
+    for link in root.path("/etc").glob("rc[2-5].d/S[0-9][0-9]*"):  # as `update-rc.d disable` does for an init script
+        if (unit := f"{link.name[3:]}.service") in is_part:
+            link.rename(link.with_name(f"K01{link.name[3:]}"))
+            disabled.add(unit)
     return sorted(disabled)

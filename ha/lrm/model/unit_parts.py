@@ -16,7 +16,7 @@ TRIGGERS = "Triggers"
 CONSISTS_OF = "ConsistsOf"
 MAX_PARTS = 1_000
 _TRIGGERING_SUFFIXES = (".timer", ".socket", ".path")
-_GUARDABLE_SUFFIXES = (".service", ".socket", ".timer", ".path")
+_GUARDABLE_SUFFIXES = (".service", ".socket", ".timer", ".path", ".target")
 
 
 def part_relations(unit: str) -> tuple[str, ...]:
@@ -42,3 +42,9 @@ def parts_of(unit: str, related: Callable[[str], Iterable[str]], taken: Iterable
 def is_guardable(unit: str) -> bool:
     """Return False for a mount and the like: a service would start without it, and write into the bare mount point."""
     return unit.endswith(_GUARDABLE_SUFFIXES) and "@." not in unit
+
+
+def template_of(unit: str) -> str:
+    """Return "worker@.service" for "worker@1.service", and "" for a unit that is no instance."""
+    prefix, at, rest = unit.partition("@")
+    return f"{prefix}@.{rest.rpartition('.')[2]}" if at else ""

@@ -81,3 +81,28 @@ def test_a_cloned_unit_may_start_at_boot_where_it_always_runs(short_path, meta, 
     assert len(checked(root, "enabled-at-boot", **parts)) == on_n1
     planned = validate(view(**parts).document.root[0], installed_catalog(root))
     assert any(each.kind == "enabled-at-boot" for each in planned) == on_some_node
+
+
+@pytest.mark.parametrize(
+    ("unit", "banned", "is_probed", "matters"),
+    [
+        ("shop.service", (), True, False),
+        ("data.mount", (), True, True),
+        ("shop.service", ("n1",), True, True),
+        ("shop.service", ("n1",), False, False),
+    ],
+)
+def test_an_enabled_unit_matters_only_without_a_guard_and_where_it_is_probed(
+    short_path, unit, banned, is_probed, matters
+):
+    root = named_root(short_path)
+    links = root.path("/etc/systemd/system/multi-user.target.wants")
+    links.mkdir(parents=True)
+    (links.parent / unit).touch()
+    (links / unit).symlink_to(f"../{unit}")
+    history = [{"n1": {"a": operation("a", "monitor", "n1", rc=7, wanted=7)}}] if is_probed else []
+    resources = f'<primitive id="a" class="systemd" type="{unit}"/>'
+    assert (
+        len(checked(root, "enabled-at-boot", resources=resources, constraints=bans(*banned), history=history))
+        == matters
+    )

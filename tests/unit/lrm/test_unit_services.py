@@ -38,8 +38,8 @@ class Node:
     def run(self, operation, unit, **more):
         return self.finish(unit_services.action(operation, Service(unit, self.planned), **more))
 
-    def cover(self, unit, is_guarded=False, ends_yield=False):
-        service = Service(unit, self.planned)
+    def cover(self, unit, is_guarded=False, ends_yield=False, guarded=()):
+        service = Service(unit, self.planned, guarded)
         return self.finish(cover(service, is_guarded=is_guarded, ends_yield=ends_yield, is_busy=lambda: False)).units
 
     def finish(self, dialogue):
@@ -146,6 +146,33 @@ def test_a_running_unit_is_permitted_but_no_start_that_its_guard_holds(tmp_path,
 def test_an_unmanaged_unit_gets_no_first_guard_where_it_runs(tmp_path, properties, is_guarded, guards):
     node = Node(tmp_path, {"a.service": properties}, {"a": {"is_unmanaged": True}})
     assert len(node.cover("a.service", is_guarded)) == guards
+
+
+@pytest.mark.parametrize(
+    ("is_guarded", "planned", "lifted", "stopped"),
+    [
+        (True, {}, "", ["p.service"]),
+        (False, {}, "", []),
+        (True, {"is_unmanaged": True}, "", []),
+        (True, {}, "a.service", []),
+    ],
+    ids=["installed later", "a probe follows", "unmanaged", "lifted"],
+)
+def test_a_new_part_does_not_run_without_its_resource(tmp_path, is_guarded, planned, lifted, stopped):
+    node = Node(tmp_path, {"a.service": {"ConsistsOf": ["p.service"]}, "p.service": ACTIVE}, {"a": planned})
+    if lifted:
+        unit_guards.grant(node.root, lifted, unit_guards.OPERATOR)
+    node.cover("a.service", is_guarded)
+    assert (node.stopped, "p.service" in node.permitted) == (stopped, not stopped)
+
+
+@pytest.mark.parametrize(("others", "templates"), [({}, ["w@.service"]), ({"w@2": {}}, [])])
+def test_a_guard_covers_all_instances_of_a_part_and_parts_that_are_no_longer_loaded(tmp_path, others, templates):
+    part = {"PartOf": ["a.service"]}
+    units = {"a.service": ACTIVE | {"ConsistsOf": ["w@1.service"]}, "w@1.service": part, "w@any-instance.service": part}
+    node = Node(tmp_path, units | {"rare.service": part, "former.service": {}}, {"a": {}} | others)
+    guards = node.cover("a.service", guarded=("rare.service", "former.service"))
+    assert sorted(guards) == node.permitted == ["a.service", "rare.service", *templates, "w@1.service"]
 
 
 @pytest.mark.parametrize(

@@ -31,6 +31,7 @@ def rules(resources=None, **contents):
     return UnitRules().of(cib(nodes=NODES, resources=resources or unit(), **contents), NOW)
 
 
+WITH_OTHER = '<rsc_colocation id="with" rsc="c" with-rsc="{}" score="INFINITY"/>'
 UNTIL = '<date_expression id="d" operation="lt" end="2999-01-01"/>'
 
 
@@ -68,6 +69,8 @@ def test_an_opt_in_cluster_guards_each_node_that_may_be_admitted(constraints, no
     [
         (clone(3), "", ()),
         (clone(2), "", NODES),
+        (clone(3) + primitive("address"), WITH_OTHER.format("address"), NODES),
+        (clone(3) + f'<clone id="disks">{primitive("disk")}</clone>', WITH_OTHER.format("disks"), ()),
         (clone(2), location().replace('"web"', '"c"'), ()),
         (unit() + unit("script", "lsb"), location("n2", name="a") + location(), ("n1",)),
     ],
@@ -83,6 +86,15 @@ def test_a_clone_with_an_instance_for_each_of_its_nodes_has_no_guard(resources, 
 )
 def test_a_unit_is_unmanaged_by_its_configuration(resources, options, nodes):
     assert [each.unmanaged_on for each in rules(resources, options=options)] == [nodes]
+
+
+@pytest.mark.parametrize(("role", "nodes"), [("Stopped", ("n2",)), ("Started", ())])
+def test_a_node_in_maintenance_leaves_only_a_disabled_unit_to_the_operator(role, nodes):
+    setting = '<instance_attributes id="a"><nvpair id="b" name="maintenance" value="true"/></instance_attributes>'
+    text = cib(resources=unit(**{"target-role": role})).replace(
+        b'uname="n2"/>', f'uname="n2">{setting}</node>'.encode()
+    )
+    assert [each.unmanaged_on for each in UnitRules().of(text, NOW)] == [nodes]
 
 
 def test_the_rules_follow_a_change_of_the_configuration():
