@@ -26,6 +26,8 @@ LIST = "/etc/systemd/heartbeat-guards"
 PERMITS = "/run/heartbeat-units"
 OPERATOR = "operator"
 """The holder of the permits of `ha node unguard`."""
+LIFT_STAMP = f"{PERMITS}/.lifts"
+"""It is touched when the operator's permits change, so that the status follows."""
 RELOAD_TIMEOUT_S = 120
 
 
@@ -75,14 +77,21 @@ def grant(root: Root, unit: str, holder: str) -> None:
     if not permit.exists():
         permit.parent.mkdir(parents=True, exist_ok=True)
         permit.touch()
+        _stamp_lift(root, holder)
 
 
 def revoke(root: Root, unit: str, holder: str) -> None:
     folder = root.path(PERMITS) / unit
     with contextlib.suppress(FileNotFoundError):
         (folder / holder).unlink()
+        _stamp_lift(root, holder)
         if not any(folder.iterdir()):
             folder.rmdir()
+
+
+def _stamp_lift(root: Root, holder: str) -> None:
+    if holder == OPERATOR:
+        root.path(LIFT_STAMP).touch()
 
 
 def holders_of(root: Root, unit: str) -> frozenset[str]:

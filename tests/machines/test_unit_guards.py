@@ -137,9 +137,53 @@ def test_the_guard_goes_with_the_resource_and_spares_a_node_that_is_banned_for_g
         cluster.settle()
         assert cluster.hosts_of("app") == [other, "n3"] and not starts(cluster, first, "app")
 
+        cluster.run(first, "ha node unguard app")
+        await_true(
+            lambda: any("ha node unguard" in each for each in warnings(cluster)), "the status shows the lift", 60
+        )
+        cluster.run("n1", f"crm_resource --refresh --node {first}")
+        await_true(lambda: not any("ha node unguard" in each for each in warnings(cluster)), "the lift has ended", 60)
+
         cluster.run("n1", "ha resource delete both")
         for node in ("n1", "n2"):
             await_true(lambda node=node: starts(cluster, node, "app"), f"app starts by hand on {node}")
+
+
+def test_what_has_run_before_its_guard_is_found_and_connections_end_with_their_socket():
+    files = {"app.service": SLEEPS, "echo.socket": "[Socket]\nListenStream=7777\nAccept=yes\n", "echo@.service": SLEEPS}
+    files["app.socket"] = "[Socket]\nListenStream=7778\n[Install]\nWantedBy=sockets.target\n"
+    with booted(image_for("heartbeat"), 2) as cluster, cluster.disturbing(*cluster.nodes):
+        form(cluster, files)
+        apply(
+            cluster,
+            """
+            resources: {app: {agent: "systemd:app"}, echo: {agent: "systemd:echo.socket"}}
+            constraints:
+              - location: {resource: app, node: n2, score: -INFINITY}
+              - location: {resource: echo, node: n1, score: 9}
+            """,
+        )
+        assert starts(cluster, "n2", "app")
+        cluster.run("n1", "ha constraint delete location-app-n2 --no-wait")
+        await_true(lambda: len(cluster.hosts_of("app")) == 1, "one copy of app runs")
+        cluster.settle()
+
+        (standby,) = set(cluster.nodes) - set(cluster.hosts_of("app"))
+        cluster[standby].write("/etc/systemd/system/late.service", "[Unit]\nPartOf=app.service\n" + SLEEPS)
+        cluster.run(standby, "systemctl daemon-reload && systemctl start late")
+        await_true(lambda: state(cluster, standby, "late") == "inactive", "the new part is stopped")
+
+        cluster.run(
+            "n1", "bash -c ': </dev/tcp/127.0.0.1/7777' && systemctl daemon-reload && systemctl is-active 'echo@*'"
+        )
+        cluster.run("n1", "ha resource move echo n2; ! systemctl is-active 'echo@*'")
+
+        cluster.run(standby, "systemctl enable --now app.socket")  # it is no resource
+        cluster.run(standby, "bash -c ': </dev/tcp/127.0.0.1/7778'")
+        await_true(lambda: state(cluster, standby, "app.socket") == "inactive", "the socket triggers no more starts")
+        cluster.run(
+            standby, f"ha resource cleanup app && ha resource move app {standby} && systemctl is-active app.socket"
+        )
 
 
 def test_the_scheduled_job_of_the_manual():
@@ -191,7 +235,9 @@ def test_a_start_that_crashes_makes_way_for_the_third_node_at_once():
               - location: {resource: app, node: n2, score: 20}
             """,
         )
-        cluster["n2"].write("/opt/run", "#!/bin/sh\nsleep 2\necho 'no login for password=hunter2' >&2\nexit 3\n", 0o755)
+        cluster["n2"].write(
+            "/opt/run", "#!/bin/sh\nseq 9\nsleep 2\necho 'no login for password=hunter2' >&2\nexit 3\n", 0o755
+        )
         cluster.run("n1", "ha resource ban app n1 --force || :")
         cluster.settle()
         times = {(each.host, each.action): each.at for each in cluster.machines.events()}

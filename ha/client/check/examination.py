@@ -21,6 +21,7 @@ from ha.client.check.alerts import alert_obstacles
 from ha.client.check.dlm import dlm_findings
 from ha.client.check.environment import environment_findings
 from ha.client.check.fips_mode import fips_findings
+from ha.client.check.lifted_guards import lifted_guard_findings
 from ha.client.check.power_off import power_off_findings
 from ha.client.check.realtime import realtime_findings
 from ha.client.check.sbd import sbd_findings, sbd_timeout_findings
@@ -154,6 +155,7 @@ def _ordinary_findings(root: Root, catalog: Catalog) -> tuple[HaCf | None, Clust
     for each in watchdog_concerns(root):
         findings.append(warning("watchdog", [root.node_name(), each.topic], each.what, each.remedy))
     findings += [*node_files.other_managers(root), *fips_findings(root), *realtime_findings(root, ha_cf)]
+    findings += lifted_guard_findings(root)
     return ha_cf, cluster, list(told_apart(findings))
 
 

@@ -32,7 +32,7 @@ MAX_TEXT_CHARACTERS = 500
 
 _THREATENING_WARNINGS = (
     "agent", "metadata", "enabled-at-boot", "pacemaker-running", "dlm", "no-realtime", "fips",
-    "host-name-swapped",
+    "host-name-swapped", "guard-lifted",
 )  # fmt: skip
 _ERRORS_IN_EVERY_STATUS = (
     "no-fence-device", "option-conflict", "value", "constraint", "order-cycle", "missing-parameter", "disk",

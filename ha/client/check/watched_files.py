@@ -10,6 +10,7 @@ from ha.client.source import dlm
 from ha.client.source.command_names import ANCHOR, DAEMON_FOLDER, OTHER_FOLDERS, SBIN
 from ha.config.agent_files import UNIT_DIRECTORIES
 from ha.lib.environment.files import OWN_FILES, PACEMAKER_FILES, SBD_FILES
+from ha.lib.unit_guards import LIFT_STAMP
 from ha.root import Root
 from ha.runner.places import AgentPlaces
 
@@ -18,7 +19,7 @@ WITH_ENTRIES = ("/etc/ha.d", "/etc/ha.d/check.d", "/etc/ha.d/supervisor.d", "/et
 ALONE = (
     *(each for each in UNIT_DIRECTORIES if not each.startswith("/run/")),  # there, lrmd writes drop-ins
     "/etc/systemd/system/multi-user.target.wants", "/etc/rc2.d", "/usr/local/bin", "/usr/local/sbin",
-    ANCHOR, SBIN, DAEMON_FOLDER, *OTHER_FOLDERS, *OWN_FILES, *PACEMAKER_FILES, *SBD_FILES, dlm.CONF,
+    ANCHOR, SBIN, DAEMON_FOLDER, *OTHER_FOLDERS, *OWN_FILES, *PACEMAKER_FILES, *SBD_FILES, dlm.CONF, LIFT_STAMP,
 )  # fmt: skip
 """Files, and the folders in which only an added, removed or replaced entry counts."""
 

@@ -85,7 +85,8 @@ def taken_address_findings(tree: Tree, node_addresses: Collection[str]) -> Itera
 def _harmless_at_boot(configuration: Element) -> set[str]:
     """Return the primitives whose service may start at boot on any node, since it is not known which node this is."""
     try:
-        cluster = view_of(b"<cib>%b<status/></cib>" % etree.tostring(configuration, with_tail=False), 0)
+        whole, text = configuration.getparent(), b"<cib>%b<status/></cib>"
+        cluster = view_of(text % etree.tostring(configuration) if whole is None else etree.tostring(whole), 0)
         possible = possible_nodes(cluster)
     except CibError:
         return set()  # other rules report why the configuration is invalid

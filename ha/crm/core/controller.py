@@ -161,7 +161,7 @@ class Controller:
             self._on_worker_message(sender.module, message)
 
     def _on_worker_message(self, worker: str, message: Message) -> None:
-        if worker == "connectd" and isinstance(message, msg.GetState | msg.Cleanup | msg.FailResource):
+        if worker in ("connectd", "lrmd") and isinstance(message, msg.GetState | msg.Cleanup | msg.FailResource):
             self._serve(self.member.router.on_request(Local(worker), message))
             return
         key = (worker, type(message))

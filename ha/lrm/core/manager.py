@@ -9,6 +9,8 @@ from collections import deque
 from msgspec.structs import replace
 
 from ha.cib.model.stop_chain import StopOrder
+from ha.crm.msg import Cleanup as CleanupRequest
+from ha.crm.msg import Done as CleanupAnswer
 from ha.lib.machine import (
     Client,
     Connected,
@@ -61,6 +63,7 @@ from ha.lrm.model.execution import (
     ProcessesKilled,
     ProcessFound,
     ProcessUnknown,
+    UnitsFound,
 )
 from ha.lrm.model.peers import CONNECTD, CRMD, RMD, STONITHD
 from ha.lrm.msg import (
@@ -251,6 +254,9 @@ class ResourceManager:
                 self._excuses.on_message(message)
             case UnitPlan() if sender == CRMD:
                 self._outbox.emit(Execute("guards", GuardUnits(message)))
+            case CleanupAnswer(request_id=name, rc=rc, reason=reason) if sender == CRMD:
+                if rc:
+                    self._outbox.log("error", f"{name} may run twice: {reason}; run: crm_resource --refresh")
             case GetHistory() if sender == CRMD:
                 self._outbox.send(CRMD, self._history())
             case GetAccount() if sender == CRMD:
@@ -287,6 +293,8 @@ class ResourceManager:
             case "unit-end", AgentResult():
                 self._completion.on_unit_ended(name, outcome)
                 self._emergency_stop.proceed()
+            case "guards", UnitsFound(primitives):
+                self._request_probes(primitives)
             case "check-trial", CheckResult():
                 self._check_trials.on_result(name, outcome)
             case "alert", AgentResult():
@@ -320,6 +328,18 @@ class ResourceManager:
                 self._outbox.log("error", f"cannot write lrmd's records ({operation}): {outcome}")
             case _:
                 raise AssertionError(f"{operation} ended in {outcome!r}")
+
+    def _request_probes(self, primitives: tuple[str, ...]) -> None:
+        """Have the DC probe those again that it knows as stopped on this node."""
+        history = self._history()
+        known = {result.resource.id for result in history.results}
+        stopped = known - history.active() - {each.resource.id for each in history.running}
+        for name in sorted(each for each in stopped if each.partition(":")[0] in primitives):
+            self._outbox.log(
+                "warning", f"{name} or a part of it runs on this node, although the cluster has not started it"
+            )
+            request = CleanupRequest(request_id=name, resource_id=name, node=self._node, only_failed=False)
+            self._outbox.send(CRMD, request)
 
     def _on_wall_clock(self, offset_ms: int) -> None:
         self._wall_offset_ms = offset_ms

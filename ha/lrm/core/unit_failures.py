@@ -3,12 +3,13 @@
 
 from __future__ import annotations
 
+import string
 from collections.abc import Generator, Sequence
 from typing import Any
 
 from msgspec import Struct
 
-from ha.lib.masking import mask
+from ha.lib.masking import MASK, is_secret_name, mask
 from ha.lrm.core.unit_steps import SERVICE, Step, get_property
 from ha.lrm.model.classes import MAX_EXIT_REASON_LENGTH, clean
 from ha.lrm.model.units import unit_path
@@ -53,7 +54,14 @@ def _ending(subject: str, code: int, status: int, since_us: int) -> Ending:
 def explained(reason: str, ending: Ending | None, journal: Sequence[str]) -> str:
     """Return the exit reason with the ending, and with as many of the last lines as fit. Their secrets are masked."""
     reason = f"{reason}: {ending.text}" if ending is not None else reason
-    lines = [clean(mask(line), MAX_LINE_LENGTH) for line in journal if line.strip()][-JOURNAL_LINES:]
+    lines = [clean(_masked(line), MAX_LINE_LENGTH) for line in journal if line.strip()][-JOURNAL_LINES:]
     while len(lines) > 1 and len(reason) + len(" | ".join(lines)) > MAX_EXIT_REASON_LENGTH:
         del lines[0]
     return f"{reason}; its last lines: {' | '.join(lines)}" if lines else reason
+
+
+def _masked(line: str) -> str:
+    """Also mask the word after the name of a secret, because programs quote a wrong line of their settings."""
+    words = mask(line).split()
+    follows_name = [False, *(is_secret_name(each.strip(string.punctuation)) and MASK not in each for each in words)]
+    return " ".join(MASK if is_secret else each for each, is_secret in zip(words, follows_name, strict=False))

@@ -4,8 +4,8 @@
 Without a permit, `systemctl restart` would only stop a unit. An unmanaged unit that has no guard yet gets none where it
 runs, because nothing else would start it after a reboot.
 
-A probe finds what has run before a resource's first guard. A part that is installed later gets no probe, so it is
-stopped here if it runs without its resource.
+What runs without a permit may be a second copy that no probe has seen: it was started before an upgrade, on a node that
+was banned, or is a part that was installed later. So it is reported.
 """
 
 from __future__ import annotations
@@ -31,7 +31,8 @@ class Coverage(Struct, frozen=True):
     units: tuple[str, ...] = ()
     main_name: str = ""
     """The name by which systemd's links enable the resource's unit, which the resource may name by an alias."""
-    stopped: tuple[str, ...] = ()
+    is_unexpected: bool = False
+    """Something of the resource runs that had no permit."""
 
 
 def cover(
@@ -49,28 +50,20 @@ def cover(
     rows = yield from table_rows(Ask("ListUnitsByNames", "as", ([unit, *lasting],)), length=10)
     has_permit = unit in (yield ReadHolders(unit))
     counts_jobs = has_permit or not is_guarded  # otherwise a job is a start that the guard is about to skip
-    running = tuple(name for name, row in zip((unit, *lasting), rows, strict=False) if _runs(row, counts_jobs))
+    running, is_unexpected = [], False
+    for name, row in zip((unit, *lasting), rows, strict=False):
+        holders = yield ReadHolders(name)
+        if _runs(row, counts_jobs) and (name == unit or not holders - {unit}):  # a part may run for another resource
+            running.append(name)
+            is_unexpected = is_unexpected or not holders
     is_left_alone = managed.is_unmanaged and not is_guarded and (running or managed.yields)
     service.guarded = () if is_left_alone else (*filter(is_guardable, (unit, *lasting)), *further)
-    strays: tuple[str, ...] = ()
     if managed.yields or (has_permit and not ends_yield) or unit in running:
         if has_permit or not is_busy():
             yield SetPermits(unit, service.permitted)
     elif not is_busy():
-        strays = (yield from _strays(unit, running)) if is_guarded and not managed.is_unmanaged else ()
-        yield SetPermits(unit, tuple(each for each in running if each not in strays))
-    for part in strays:
-        yield Ask("StopUnit", "ss", (part, "replace"))
-    return Coverage(service.guarded, str(rows[0][0]) if rows else unit, strays)
-
-
-def _strays(unit: str, running: tuple[str, ...]) -> Generator[Step, Any, tuple[str, ...]]:
-    """Return the running parts that nobody has permitted, neither by their own name nor by that of their resource."""
-    found = []
-    for part in filter(is_guardable, running) if not (yield ReadHolders(unit, with_operator=True)) else ():
-        if not (yield ReadHolders(part, with_operator=True)):
-            found.append(part)
-    return tuple(found)
+        yield SetPermits(unit, tuple(running))
+    return Coverage(service.guarded, str(rows[0][0]) if rows else unit, is_unexpected)
 
 
 def _further_parts(service: Service, loaded: list[str]) -> Generator[Step, Any, list[str]]:

@@ -18,7 +18,7 @@ from typing import Any
 from msgspec import Struct
 
 from ha.lrm.core import units
-from ha.lrm.core.unit_jobs import ONLY_BY_DEPENDENCY
+from ha.lrm.core.unit_jobs import ONLY_BY_DEPENDENCY, run_job
 from ha.lrm.core.unit_parts import Part, find_parts, related_units
 from ha.lrm.core.unit_steps import (
     NO_SUCH_UNIT,
@@ -38,7 +38,7 @@ from ha.lrm.core.units import STATE_POLL_MS, Dialogue, UnitOutcome
 from ha.lrm.model import codes
 from ha.lrm.model.unit_parts import TRIGGERS, is_guardable, part_relations
 from ha.lrm.model.unit_plans import PlannedUnits
-from ha.lrm.model.units import unit_path
+from ha.lrm.model.units import RUNNING_STATES, unit_path
 
 REQUIREMENTS = ("Requires", "BindsTo")
 
@@ -109,6 +109,7 @@ def _start(operation: str, service: Service) -> Dialogue:
         yield from _reset_failure(part.unit)
     for timer in (each for each in service.members if each.endswith(".timer") and is_guardable(each)):
         yield from _forget_last_run(timer)
+    yield from _restore_triggers(service)
     return (yield from units.action(operation, service.unit))
 
 
@@ -133,6 +134,17 @@ def _reset_failure(unit: str) -> Generator[Step, Any, None]:
     except Refused as refusal:
         if refusal.name != NO_SUCH_UNIT:  # a unit that is not loaded has not failed
             raise
+
+
+def _restore_triggers(service: Service) -> Generator[Step, Any, None]:
+    """Start an enabled socket or path of the unit that its guard has stopped. The service may need that socket."""
+    for name in (yield from related_units(service.unit, "TriggeredBy")):
+        if not name.endswith((".socket", ".path")) or name in service.planned.units:
+            continue
+        path = unit_path(name)
+        is_enabled = (yield from get_property(path, UNIT, "UnitFileState", str)) == "enabled"
+        if is_enabled and (yield from units.has_ended(name)):
+            yield from run_job("StartUnit", name, path, wanted=RUNNING_STATES)
 
 
 def _forget_last_run(timer: str) -> Generator[Step, Any, None]:
@@ -211,7 +223,7 @@ def _probe(service: Service) -> Dialogue:
         return outcome
     parts = yield from read_parts(service)
     if outcome.rc == codes.NOT_RUNNING and service.planned.plan is not None:  # only it tells a part from a resource
-        for part in (each for each in parts if each.is_lasting):
+        for part in (each for each in parts if each.unit not in service.planned.units):
             if not (yield from _serves_another(part, service)) and not (yield from units.has_ended(part.unit)):
                 return UnitOutcome(codes.ERR_GENERIC, f"{service.unit} does not run, but its part {part.unit} does")
     is_permitted = outcome.rc == codes.SUCCESS or service.planned.yields(service.unit)

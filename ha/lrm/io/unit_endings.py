@@ -90,10 +90,10 @@ class UnitEndings:
 
 def _last_lines(unit: str, since_s: float) -> list[str]:
     """Return what the unit's processes have last logged since that Unix time. Raises OSError."""
-    command = ["journalctl", "--quiet", "--output=cat", f"--lines={JOURNAL_LINES}", f"--since=@{since_s:.3f}"]
+    command = ["journalctl", "--quiet", "--output=cat", "--reverse", f"--lines={JOURNAL_LINES}"]
     try:
         done = subprocess.run(
-            [*command, f"_SYSTEMD_UNIT={unit}"],
+            [*command, f"--since=@{since_s:.3f}", f"_SYSTEMD_UNIT={unit}"],
             stdin=subprocess.DEVNULL,
             capture_output=True,
             encoding="utf-8",
@@ -103,4 +103,4 @@ def _last_lines(unit: str, since_s: float) -> list[str]:
         )
     except subprocess.SubprocessError as error:
         raise OSError(str(error)) from error
-    return done.stdout.splitlines()
+    return done.stdout.splitlines()[::-1]  # without --reverse, --since selects the first lines

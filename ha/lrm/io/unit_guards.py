@@ -20,6 +20,7 @@ from ha.lrm.core.unit_guarding import Coverage, cover, is_boot_link
 from ha.lrm.core.unit_services import Service
 from ha.lrm.core.unit_steps import INVALID_ARGUMENTS, AwaitReload, BusFailure, Refused, RunDialogue, SetPermits, Step
 from ha.lrm.io.unit_permits import Permits
+from ha.lrm.model.execution import UnitsFound
 from ha.lrm.model.unit_plans import PlannedUnits
 from ha.lrm.msg import UnitPlan
 from ha.root import Root
@@ -128,9 +129,6 @@ class UnitGuards:
                 if not refusal.name.startswith(("org.freedesktop.systemd1.", INVALID_ARGUMENTS)):
                     raise
                 self._loop.note("warning", f"cannot guard {unit}, so it may be started beside the cluster: {refusal}")
-                continue
-            for part in found[unit].stopped:
-                self._loop.note("warning", f"stopping {part}, a new part of {unit}, which does not run on this node")
         return found
 
     def _on_examined(
@@ -138,6 +136,8 @@ class UnitGuards:
     ) -> None:
         if isinstance(found, BusFailure):
             return self._end(due, "" if found.absent else found.reason)
+        if unexpected := tuple(planned.units[unit].resource_id for unit in found if found[unit].is_unexpected):
+            self._loop.finish("guards", UnitsFound(unexpected))
         kept = {each for each in self._listed if planned.is_guarded(each.owner) and each.owner not in found}
         guards = kept | {
             Guard(each, unit, planned.units[unit].resource_id) for unit in found for each in found[unit].units

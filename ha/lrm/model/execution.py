@@ -3,7 +3,7 @@
 
     RunAgent, AwaitAgent, RunAlertAgent  -> AgentResult
     AwaitUnitEnd                         -> AgentResult
-    GuardUnits                           -> Done
+    GuardUnits                           -> Done, and later any number of UnitsFound
     RunCheck                             -> CheckResult
     RunDrillJob                          -> DrillEnded
     KillAgent, DropJob, UnwatchProcess   -> Done
@@ -69,6 +69,12 @@ class GuardUnits(msgspec.Struct, frozen=True):
     """Make this node's guards follow the plan. The work goes on after the request has finished."""
 
     plan: UnitPlan
+
+
+class UnitsFound(msgspec.Struct, frozen=True):
+    """The primitives of which something was running without a permit when their guards were placed."""
+
+    primitives: tuple[str, ...]
 
 
 class AgentResult(msgspec.Struct, frozen=True, kw_only=True):

@@ -12,11 +12,18 @@ from __future__ import annotations
 
 from collections.abc import Callable, Container, Iterable
 
+from ha.lrm.model.units import NODE_UNITS
+
 TRIGGERS = "Triggers"
 CONSISTS_OF = "ConsistsOf"
 MAX_PARTS = 1_000
 _TRIGGERING_SUFFIXES = (".timer", ".socket", ".path")
 _GUARDABLE_SUFFIXES = (".service", ".socket", ".timer", ".path", ".target")
+_NEEDED_BY_THE_NODE = (
+    *NODE_UNITS, "heartbeat-resources.service", "corosync.service", "corosync-qdevice.service", "sbd.service",
+    "dbus.service", "dbus.socket", "dbus-broker.service", "systemd-journald.service",
+)  # fmt: skip
+"""With a guard on one of these, the node could not start again, and so could never remove that guard."""
 
 
 def part_relations(unit: str) -> tuple[str, ...]:
@@ -41,7 +48,7 @@ def parts_of(unit: str, related: Callable[[str], Iterable[str]], taken: Iterable
 
 def is_guardable(unit: str) -> bool:
     """Return False for a mount and the like: a service would start without it, and write into the bare mount point."""
-    return unit.endswith(_GUARDABLE_SUFFIXES) and "@." not in unit
+    return unit.endswith(_GUARDABLE_SUFFIXES) and "@." not in unit and unit not in _NEEDED_BY_THE_NODE
 
 
 def template_of(unit: str) -> str:

@@ -124,7 +124,15 @@ class Manager:
             answer: tuple[str, object] = ("s", "loaded" if unit else "not-found")
         elif wanted == "Type":
             answer = ("s", "notify")
-        elif wanted in ("ConsistsOf", "Requires", "BindsTo", "ExecStartPre", "ExecStart", "ExecStartPost"):
+        elif wanted in (
+            "ConsistsOf",
+            "TriggeredBy",
+            "Requires",
+            "BindsTo",
+            "ExecStartPre",
+            "ExecStart",
+            "ExecStartPost",
+        ):
             answer = ("as", [])
         elif wanted == "ExecMainCode":
             answer = ("i", 0)

@@ -38,9 +38,12 @@ class Node:
     def run(self, operation, unit, **more):
         return self.finish(unit_services.action(operation, Service(unit, self.planned), **more))
 
-    def cover(self, unit, is_guarded=False, ends_yield=False, guarded=()):
+    def cover(self, *arguments, **more):
+        return self.coverage(*arguments, **more).units
+
+    def coverage(self, unit, is_guarded=False, ends_yield=False, guarded=()):
         service = Service(unit, self.planned, guarded)
-        return self.finish(cover(service, is_guarded=is_guarded, ends_yield=ends_yield, is_busy=lambda: False)).units
+        return self.finish(cover(service, is_guarded=is_guarded, ends_yield=ends_yield, is_busy=lambda: False))
 
     def finish(self, dialogue):
         """Return the dialogue's outcome, or None if it keeps waiting."""
@@ -148,22 +151,17 @@ def test_an_unmanaged_unit_gets_no_first_guard_where_it_runs(tmp_path, propertie
     assert len(node.cover("a.service", is_guarded)) == guards
 
 
-@pytest.mark.parametrize(
-    ("is_guarded", "planned", "lifted", "stopped"),
-    [
-        (True, {}, "", ["p.service"]),
-        (False, {}, "", []),
-        (True, {"is_unmanaged": True}, "", []),
-        (True, {}, "a.service", []),
-    ],
-    ids=["installed later", "a probe follows", "unmanaged", "lifted"],
-)
-def test_a_new_part_does_not_run_without_its_resource(tmp_path, is_guarded, planned, lifted, stopped):
-    node = Node(tmp_path, {"a.service": {"ConsistsOf": ["p.service"]}, "p.service": ACTIVE}, {"a": planned})
-    if lifted:
-        unit_guards.grant(node.root, lifted, unit_guards.OPERATOR)
-    node.cover("a.service", is_guarded)
-    assert (node.stopped, "p.service" in node.permitted) == (stopped, not stopped)
+@pytest.mark.parametrize(("holder", "is_unexpected"), [("", True), ("b.service", False)])
+def test_a_part_that_runs_for_no_resource_is_reported_once(tmp_path, holder, is_unexpected):
+    node = Node(tmp_path, {"a.service": {"ConsistsOf": ["p.service"]}, "p.service": ACTIVE}, {"a": {}})
+    if holder:
+        unit_guards.grant(node.root, "p.service", holder)
+    assert [node.coverage("a.service").is_unexpected for _ in range(2)] == [is_unexpected, False]
+    assert unit_guards.holders_of(node.root, "p.service") == {holder or "a.service"}
+
+
+def test_heartbeat_itself_gets_no_guard(tmp_path):
+    assert Node(tmp_path, {"heartbeat.service": {}}, {"heartbeat": {}}).cover("heartbeat.service") == ()
 
 
 @pytest.mark.parametrize(("others", "templates"), [({}, ["w@.service"]), ({"w@2": {}}, [])])
@@ -184,7 +182,7 @@ def test_disabling_leaves_the_links_by_which_a_resource_starts_a_unit(target, is
 
 
 def test_a_reason_has_the_last_lines_that_fit_without_their_secrets():
-    lines = ["x" * 400, "y" * 400, "cannot reach postgresql://shop:hunter2@db/\x1b"]
+    lines = ["x" * 400, "y" * 400, "cannot reach postgresql://shop:hunter2@db/\x1b >>> 'requirepass hunter2'"]
     reason = explained("it has failed", Ending("it exited with status 1", 0, False), lines)
     assert reason.startswith("it has failed: it exited with status 1; its last lines: yyy")
     assert "cannot reach" in reason and "hunter2" not in reason and reason.isprintable()
