@@ -188,7 +188,7 @@ def test_what_has_run_before_its_guard_is_found_and_connections_end_with_their_s
 
 def test_the_scheduled_job_of_the_manual():
     files = {block.file: block.text for block in blocks(JOB_PAGE) if block.file}
-    files["invoices.service"] += "[Unit]\nRefuseManualStop=yes\n"
+    files["invoices.service"] += "\n[Unit]\nRefuseManualStop=yes\n"
     files["invoices.timer"] = files["invoices.timer"].replace("02:00", "*:*:0/20\nAccuracySec=1s\nPersistent=true")
     files["/usr/local/bin/invoices"] = (
         "#!/bin/sh\ndate +%S >>/run/runs\n[ ! -e /run/long ] || sleep 600\n[ ! -e /run/bad ]\n"

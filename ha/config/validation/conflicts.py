@@ -28,6 +28,8 @@ from ha.pe.possible_nodes import matters_at_boot, possible_nodes
 from ha.pe.view import primitives, view_of
 from ha.runner.secrets import MAGIC
 
+_ANY_TIME_S = 1
+"""Validation has no clock, and at the time 0 no node counts as a member."""
 _SERVICE_CLASSES = ("systemd", "service", "lsb")
 _NOT_UNIQUE = ("Route", "iscsi", "remote")
 """Agents whose resources may share the parameters that are marked unique: routes in two tables, for example."""
@@ -86,7 +88,7 @@ def _harmless_at_boot(configuration: Element) -> set[str]:
     """Return the primitives whose service may start at boot on any node, since it is not known which node this is."""
     try:
         whole, text = configuration.getparent(), b"<cib>%b<status/></cib>"
-        cluster = view_of(text % etree.tostring(configuration) if whole is None else etree.tostring(whole), 0)
+        cluster = view_of(text % etree.tostring(configuration) if whole is None else etree.tostring(whole), _ANY_TIME_S)
         possible = possible_nodes(cluster)
     except CibError:
         return set()  # other rules report why the configuration is invalid
