@@ -490,27 +490,29 @@ def restart(
     wait: bool = True,
     timeout_s: float = changes.DEFAULT_TIMEOUT_S,
     force: bool = False,
-) -> None:
+) -> list[str]:
     """Stop a resource and what depends on it, then start them again; with `node`, only a clone's instance there.
 
     The cluster does that by itself, also if the caller dies, and the configuration stays as it is. Without `wait`, the
     call returns once the request is stored. Otherwise it fails unless the resource has stopped and runs again within
-    `timeout_s`. Without `force`, it fails with 107 if `assess_restart` finds harm.
+    `timeout_s`. Without `force`, it fails with 107 if `assess_restart` finds harm. The result has a sentence for each
+    start that has failed on the way, and for each resource that has moved.
     """
     require_running_cluster("a restart")
     proposer = Proposer(root)
     wanted = prepare_restart(proposer, name, node)
     assess_restart(proposer, wanted).enforce(force)
     restarting.request(root, wanted, changes.author())
-    if wait:
-        restarting.await_end(root, wanted, timeout_s)
-        check_restart(root, wanted)
+    if not wait:
+        return []
+    restarting.await_end(root, wanted, timeout_s)
+    return check_restart(root, wanted)
 
 
-def check_restart(root: Root, wanted: restarting.Restart) -> None:
-    """Fail unless the requested restart has succeeded. The cluster must be idle."""
+def check_restart(root: Root, wanted: restarting.Restart) -> list[str]:
+    """Fail unless the requested restart has succeeded, and return what `restart` does. The cluster must be idle."""
     with opened_cib(root, changes.PROGRAM) as cib:
-        restarting.check_outcome(Editor(cib), wanted)
+        return restarting.check_outcome(Editor(cib), wanted)
 
 
 def failed_operations(root: Root, name: str | None = None, node: str | None = None) -> list[FailedOperation]:

@@ -220,8 +220,9 @@ def restart(name: str, node: str | None, mode: Mode, root: Root) -> None:
         show_or_refuse(resources.assess_restart(proposer, wanted), force=mode.force, dry_run=True)
         return
     with terminal.progress(f"restarting {name}"):
-        resources.restart(root, name, node, wait=mode.wait, timeout_s=mode.timeout_s, force=mode.force)
+        surprises = resources.restart(root, name, node, wait=mode.wait, timeout_s=mode.timeout_s, force=mode.force)
     terminal.line(f"restarted {name}" if mode.wait else f"the cluster is restarting {name}")
+    terminal.warn(*surprises)
 
 
 @click.command(epilog=examples("ha resource move web n2", "ha resource move web --for 1h"))

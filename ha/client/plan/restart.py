@@ -16,6 +16,7 @@ from ha.cib.language.values import compare_versions
 from ha.client.editing.editor import Editor
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.plan.deviations import placements
 from ha.client.plan.prediction import predict
 from ha.client.source.cib import connect
 from ha.client.source.idle import await_idle
@@ -49,6 +50,10 @@ class Restart(Struct, frozen=True):
     """The primitives that must run afterwards."""
     operations: tuple[LastOperation, ...]
     """Those that get the request."""
+    placements: dict[str, tuple[str, ...]] = {}
+    """Where each primitive of the cluster has run before."""
+    failures: frozenset[str] = frozenset()
+    """The transition keys of the failures that were recorded before."""
 
     @property
     def where(self) -> str:
@@ -82,7 +87,9 @@ def prepare(editor: Editor, name: str, node: str | None) -> Restart:
     if not resource.managed or not all(part.managed for part in running):
         raise ClientError(Exit.TRY_AGAIN, f"{name} is not managed now: the cluster neither stops nor starts it")
     places = {(each.id, part.xml_id) for part in running for each in part.active if node in (None, each.name)}
-    return Restart(name, node, frozenset(members), tuple(_last_operations(editor.cluster, places)))
+    operations = tuple(_last_operations(editor.cluster, places))
+    failures = frozenset(each.element.get("transition-key", "") for each in editor.cluster.failed)
+    return Restart(name, node, frozenset(members), operations, placements(editor.cluster), failures)
 
 
 def _require_upgraded_members(cluster: Cluster, name: str) -> None:
@@ -157,8 +164,30 @@ def await_end(root: Root, restart: Restart, timeout_s: float) -> None:
             raise ClientError(Exit.TIMEOUT, text, "see ha status")
 
 
-def check_outcome(editor: Editor, restart: Restart) -> None:
-    """Raise ClientError unless the resource has stopped and runs again. `editor` shows the idle cluster."""
+def check_outcome(editor: Editor, restart: Restart) -> list[str]:
+    """Return a sentence for each start that has failed, and for each resource that has moved or changed its role.
+
+    `editor` shows the idle cluster. Raises ClientError unless the resource has stopped, and runs again with its
+    dependants.
+    """
+    _require_restarted(editor, restart)
+    cluster = editor.cluster
+    failed = [
+        f"start of {each.resource_id} failed on {each.node.name}: {view.reason_of(each)}"
+        for each in cluster.failed
+        if each.element.get("operation") == "start" and each.element.get("transition-key", "") not in restart.failures
+    ]
+    now = placements(cluster)
+    changed = {
+        name: now[name] for name, before in restart.placements.items() if before and now.get(name, before) != before
+    }
+    if failed and (stopped := sorted(name for name, nodes in changed.items() if not nodes)):
+        text = f"{restart.name} runs again, but {listed(stopped)} did not come back: {failed[0]}"
+        raise ClientError(Exit.ERROR, text, f"see ha explain {stopped[0]}")
+    return [*failed, *(f"{name} now runs on {', '.join(nodes)}" for name, nodes in changed.items() if nodes)]
+
+
+def _require_restarted(editor: Editor, restart: Restart) -> None:
     name, where, remedy = restart.name, restart.where, f"see ha explain {restart.name}"
     resource = editor.resource(name)
     places = {(node.id, part.xml_id) for part in view.instances(resource) for node in part.active}

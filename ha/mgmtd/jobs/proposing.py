@@ -34,7 +34,7 @@ class Intent(NamedTuple):
     awaits_stop: bool = False
     assessment: Assessment = Assessment()
     """The harm that `act` would do."""
-    check_outcome: Callable[[], None] = lambda: None
+    check_outcome: Callable[[], object] = lambda: None
     """Raises ClientError if the idle cluster shows that `act` has failed."""
 
 

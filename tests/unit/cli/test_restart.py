@@ -13,12 +13,14 @@ from ha.cli.ha.resource_verbs import restart
 from ha.client import resources
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.plan.restart import Restart
 from ha.client.proposals import commit
 from ha.crm.msg import GetState, State
 from ha.pe.model.node import FEATURE_SET_ATTRIBUTE
 from ha.pe.simulate.edited_cib import EditedCib
 from tests.unit.fake_node import running_node
 from tests.unit.forecast.clusters import Idle
+from tests.unit.pe.small_cib import cib, operation, primitive, running
 
 RESOURCES = {"db": {"agent": "Dummy"}, "web": {"agent": "Dummy", "clone": True}}
 ON_N1 = [{"location": {"resource": "db", "node": "n1", "score": 100}}]
@@ -142,3 +144,26 @@ def test_a_request_that_is_not_committed_is_an_error(node, outcome, rc, words):
     node.on_request = answer
     code, text = refusal(node, "db")
     assert code == rc and words in text
+
+
+@pytest.mark.parametrize(
+    ("failed_on", "outcome"),
+    [
+        (["n1"], ["start of b failed on n1: error", "b now runs on n2"]),
+        (["n1", "n2"], "a runs again, but b did not come back: start of b failed on n1: error"),
+    ],
+)
+def test_the_outcome_names_a_dependant_that_has_failed(short_path, failed_on, outcome):
+    failure = operation("b", "start", "n1", rc=1, name="b_last_failure_0") + operation("b", "stop", "n1", call=6)
+    text = cib(
+        resources=primitive("a") + primitive("b"),
+        history=[running("a", "n1"), {"n1": {"b": failure}}],
+        transient={node: {"fail-count-b": "INFINITY"} for node in failed_on},
+    )
+    wanted = Restart("a", None, frozenset("a"), (), {"a": ("n1",), "b": ("n1",)})
+    with running_node(short_path, text) as node:
+        try:
+            found = resources.check_restart(node.root, wanted)
+        except ClientError as error:
+            found = str(error).partition(";")[0]
+    assert found == outcome
