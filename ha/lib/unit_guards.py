@@ -28,6 +28,7 @@ OPERATOR = "operator"
 """The holder of the permits of `ha node unguard`."""
 LIFT_STAMP = f"{PERMITS}/.lifts"
 """It is touched when the operator's permits change, so that the status follows."""
+NO_MOUNTS = "-"
 RELOAD_TIMEOUT_S = 120
 
 
@@ -36,12 +37,14 @@ class Guard(NamedTuple):
     owner: str
     """The unit of the resource: `unit` itself, or the one of which it is a part."""
     resource_id: str
+    mounts: str = NO_MOUNTS
+    """The mount units that a start of `unit` would pull in, with commas. A skipped start must not mount them."""
 
 
 def read_guards(root: Root) -> set[Guard]:
     path = root.path(LIST)
     lines = path.read_text(encoding="utf-8", errors="replace").splitlines() if whole_file.exists(path) else []
-    return {Guard(*words[:3]) for words in map(str.split, lines) if len(words) >= 3}
+    return {Guard(*words[:4]) for words in map(str.split, lines) if len(words) >= 4}
 
 
 def write_guards(root: Root, guards: Iterable[Guard], cluster: str) -> None:

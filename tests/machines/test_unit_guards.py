@@ -186,6 +186,30 @@ def test_what_has_run_before_its_guard_is_found_and_connections_end_with_their_s
         )
 
 
+def test_a_skipped_start_mounts_nothing_and_a_target_is_guarded():
+    files = {
+        "srv-data.mount": "[Mount]\nWhat=tmpfs\nWhere=/srv/data\nType=tmpfs\n",
+        "app.service": "[Unit]\nRequiresMountsFor=/srv/data\nPartOf=stack.target\n" + SLEEPS + services.RECORDING,
+        "stack.target": "[Unit]\nWants=app.service\n" + AT_BOOT,
+        "eager.service": "[Unit]\nWants=app.service\n" + SLEEPS + AT_BOOT,
+    }
+    with booted(image_for("heartbeat"), 2) as cluster:
+        form(cluster, files)
+        cluster.run_on_all("systemctl enable eager stack.target")
+        members = '[data: {agent: "systemd:srv-data.mount"}, stack: {agent: "systemd:stack.target"}]'
+        apply(cluster, f"resources: {{all: {{group: {members}, meta: {{resource-stickiness: 100}}}}}}")
+        (active,) = cluster.hosts_of("app")
+        (standby,) = set(cluster.nodes) - {active}
+        assert not starts(cluster, standby, "app") and not starts(cluster, standby, "stack.target")
+        with cluster.disturbing(standby):
+            reboot(cluster, standby)
+        assert state(cluster, standby, "eager") == "active"
+        assert "Mounted " not in cluster.run(standby, "journalctl --quiet --unit srv-data.mount")
+        with cluster.disturbing(*cluster.nodes):
+            cluster.run("n1", f"ha resource move all {standby}")
+        assert cluster.hosts_of("app") == cluster.hosts_of("srv-data.mount") == [standby]
+
+
 def test_the_scheduled_job_of_the_manual():
     files = {block.file: block.text for block in blocks(JOB_PAGE) if block.file}
     files["invoices.service"] += "\n[Unit]\nRefuseManualStop=yes\n"

@@ -22,6 +22,8 @@ from ha.lrm.core.unit_steps import Ask, ReadHolders, SetPermits, Step
 from ha.lrm.model.unit_parts import is_guardable, template_of
 from ha.lrm.model.units import STOPPED_STATES
 
+SYSTEM_MOUNTS = ("-.mount", "tmp.mount")
+"""systemd adds these to units by itself."""
 BOOT_TARGETS = ("multi-user", "graphical", "default", "sockets", "timers", "paths")
 
 
@@ -33,6 +35,8 @@ class Coverage(Struct, frozen=True):
     """The name by which systemd's links enable the resource's unit, which the resource may name by an alias."""
     is_unexpected: bool = False
     """Something of the resource runs that had no permit."""
+    mounts: dict[str, list[str]] = {}
+    """For each of `units`: the mounts that its start would pull in, and that no boot does."""
 
 
 def cover(
@@ -47,6 +51,9 @@ def cover(
         return Coverage()
     lasting = [part.unit for part in (yield from read_parts(service)) if part.is_lasting]
     further = yield from _further_parts(service, lasting)
+    mounts = {}
+    for name in (each for each in (unit, *lasting) if each.endswith((".service", ".target"))):
+        mounts[name] = yield from _mounts_on_demand(name, service.planned.units)
     rows = yield from table_rows(Ask("ListUnitsByNames", "as", ([unit, *lasting],)), length=10)
     has_permit = unit in (yield ReadHolders(unit))
     counts_jobs = has_permit or not is_guarded  # otherwise a job is a start that the guard is about to skip
@@ -63,7 +70,19 @@ def cover(
             yield SetPermits(unit, service.permitted)
     elif not is_busy():
         yield SetPermits(unit, tuple(running))
-    return Coverage(service.guarded, str(rows[0][0]) if rows else unit, is_unexpected)
+    return Coverage(service.guarded, str(rows[0][0]) if rows else unit, is_unexpected, mounts)
+
+
+def _mounts_on_demand(unit: str, resources: Collection[str]) -> Generator[Step, Any, list[str]]:
+    """Return the unit's mounts that no target of the system needs. Such a one may be on a disk that the nodes share."""
+    found = []
+    for relation in ("Requires", "Wants"):
+        for mount in (yield from related_units(unit, relation)):
+            if mount.endswith(".mount") and mount not in SYSTEM_MOUNTS:
+                users = (yield from related_units(mount, "RequiredBy")) + (yield from related_units(mount, "WantedBy"))
+                if not any(each.endswith(".target") and each not in resources for each in users):
+                    found.append(mount)
+    return sorted(found)
 
 
 def _further_parts(service: Service, loaded: list[str]) -> Generator[Step, Any, list[str]]:

@@ -15,7 +15,7 @@ from functools import partial
 from typing import Any
 
 from ha.lib import unit_guards
-from ha.lib.unit_guards import Guard
+from ha.lib.unit_guards import NO_MOUNTS, Guard
 from ha.lrm.core.unit_guarding import Coverage, cover, is_boot_link
 from ha.lrm.core.unit_services import Service
 from ha.lrm.core.unit_steps import INVALID_ARGUMENTS, AwaitReload, BusFailure, Refused, RunDialogue, SetPermits, Step
@@ -140,7 +140,9 @@ class UnitGuards:
             self._loop.finish("guards", UnitsFound(unexpected))
         kept = {each for each in self._listed if planned.is_guarded(each.owner) and each.owner not in found}
         guards = kept | {
-            Guard(each, unit, planned.units[unit].resource_id) for unit in found for each in found[unit].units
+            Guard(each, unit, planned.units[unit].resource_id, ",".join(coverage.mounts.get(each, ())) or NO_MOUNTS)
+            for unit, coverage in found.items()
+            for each in coverage.units
         }
         if guards == self._guards and not found:
             return self._end(due, "")
