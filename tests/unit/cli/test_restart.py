@@ -147,18 +147,18 @@ def test_a_request_that_is_not_committed_is_an_error(node, outcome, rc, words):
 
 
 @pytest.mark.parametrize(
-    ("failed_on", "outcome"),
+    ("banned", "outcome"),
     [
         (["n1"], ["start of b failed on n1: error", "b now runs on n2"]),
         (["n1", "n2"], "a runs again, but b did not come back: start of b failed on n1: error"),
     ],
 )
-def test_the_outcome_names_a_dependant_that_has_failed(short_path, failed_on, outcome):
+def test_the_outcome_names_a_dependant_that_has_failed(short_path, banned, outcome):
     failure = operation("b", "start", "n1", rc=1, name="b_last_failure_0") + operation("b", "stop", "n1", call=6)
     text = cib(
         resources=primitive("a") + primitive("b"),
         history=[running("a", "n1"), {"n1": {"b": failure}}],
-        transient={node: {"fail-count-b": "INFINITY"} for node in failed_on},
+        constraints="".join(f'<rsc_location id="not-{x}" rsc="b" node="{x}" score="-INFINITY"/>' for x in banned),
     )
     wanted = Restart("a", None, frozenset("a"), (), {"a": ("n1",), "b": ("n1",)})
     with running_node(short_path, text) as node:
