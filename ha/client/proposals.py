@@ -32,6 +32,7 @@ from ha.client.exit_codes import Exit
 from ha.client.outages.assessing import assess
 from ha.client.outages.model import Assessment
 from ha.client.plan.current import cib_to_change
+from ha.client.plan.deviations import fenced_for_stops
 from ha.client.plan.deviations import placements as placements_of
 from ha.client.plan.due_work import with_due_steps
 from ha.client.plan.model import Plan
@@ -285,12 +286,8 @@ def enumerate_names(names: Iterable[str]) -> str:
     return listed(names, MAX_NAMED)
 
 
-def _failed_stops(earlier: Cluster, cluster: Cluster) -> Iterator[str]:
-    """Yield a sentence for each stop that has got its node fenced since `earlier`. That has erased its result."""
-    for node in cluster.nodes:
-        known = earlier.node(node.name)
-        for name in sorted(node.stop_bans.keys() - (known.stop_bans if known else ())):
-            yield f"{node.name} is fenced, because the stop of {name} has failed there; see ha timeline"
+def _failed_stops(earlier: Cluster, cluster: Cluster) -> list[str]:
+    return sorted(fenced_for_stops(cluster) - fenced_for_stops(earlier))
 
 
 def _misses(goal: Goal, cluster: Cluster, hidden: frozenset[str]) -> Iterator[Error]:

@@ -42,6 +42,15 @@ def placements(cluster: Cluster) -> dict[str, tuple[str, ...]]:
     return {name: tuple(sorted(each)) for name, each in nodes.items()}
 
 
+def fenced_for_stops(cluster: Cluster) -> set[str]:
+    """Return a sentence for each stop that has got its node fenced. That has erased its result."""
+    return {
+        f"{node.name} is fenced, because the stop of {name} has failed there; see ha timeline"
+        for node in cluster.nodes
+        for name in node.stop_bans
+    }
+
+
 def snapshot(cluster: Cluster) -> Snapshot:
     """Return where the resources run, and digests of what the scheduler's choice depends on."""
     cib = cluster.document.root

@@ -16,7 +16,7 @@ from ha.cib.language.values import compare_versions
 from ha.client.editing.editor import Editor
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.plan.deviations import placements
+from ha.client.plan.deviations import fenced_for_stops, placements
 from ha.client.plan.prediction import predict
 from ha.client.source.cib import connect
 from ha.client.source.idle import await_idle
@@ -54,6 +54,8 @@ class Restart(Struct, frozen=True):
     """Where each primitive of the cluster has run before."""
     failures: frozenset[str] = frozenset()
     """The transition keys of the failures that were recorded before."""
+    fencings: frozenset[str] = frozenset()
+    """What `fenced_for_stops` has returned before."""
 
     @property
     def where(self) -> str:
@@ -84,12 +86,15 @@ def prepare(editor: Editor, name: str, node: str | None) -> Restart:
         raise ClientError(Exit.NOT_RUNNING, f"{name} is not running{f' on {node}' if node else ''}: nothing to restart")
     node = node if resource.outermost.is_clone else None
     running = _running(resource, node)
+    if any(map(view.is_blocked_by_failure, running)):
+        raise ClientError(Exit.TRY_AGAIN, f"{name} is blocked by a failure", f"first run: ha resource cleanup {name}")
     if not resource.managed or not all(part.managed for part in running):
         raise ClientError(Exit.TRY_AGAIN, f"{name} is not managed now: the cluster neither stops nor starts it")
     places = {(each.id, part.xml_id) for part in running for each in part.active if node in (None, each.name)}
     operations = tuple(_last_operations(editor.cluster, places))
     failures = frozenset(each.element.get("transition-key", "") for each in editor.cluster.failed)
-    return Restart(name, node, frozenset(members), operations, placements(editor.cluster), failures)
+    fencings = frozenset(fenced_for_stops(editor.cluster))
+    return Restart(name, node, frozenset(members), operations, placements(editor.cluster), failures, fencings)
 
 
 def _require_upgraded_members(cluster: Cluster, name: str) -> None:
@@ -165,7 +170,7 @@ def await_end(root: Root, restart: Restart, timeout_s: float) -> None:
 
 
 def check_outcome(editor: Editor, restart: Restart) -> list[str]:
-    """Return a sentence for each start that has failed, and for each resource that has moved or changed its role.
+    """Return a sentence for each fencing and failed start, and for each resource that has moved or changed its role.
 
     `editor` shows the idle cluster. Raises ClientError unless the resource has stopped, and runs again with its
     dependants.
@@ -184,7 +189,8 @@ def check_outcome(editor: Editor, restart: Restart) -> list[str]:
     if failed and (stopped := sorted(name for name, nodes in changed.items() if not nodes)):
         text = f"{restart.name} runs again, but {listed(stopped)} did not come back: {failed[0]}"
         raise ClientError(Exit.ERROR, text, f"see ha explain {stopped[0]}")
-    return [*failed, *(f"{name} now runs on {', '.join(nodes)}" for name, nodes in changed.items() if nodes)]
+    fenced = sorted(fenced_for_stops(cluster) - restart.fencings)
+    return [*fenced, *failed, *(f"{name} now runs on {', '.join(nodes)}" for name, nodes in changed.items() if nodes)]
 
 
 def _require_restarted(editor: Editor, restart: Restart) -> None:
