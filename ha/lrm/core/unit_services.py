@@ -21,10 +21,13 @@ from ha.lrm.core import units
 from ha.lrm.core.unit_jobs import ONLY_BY_DEPENDENCY, run_job
 from ha.lrm.core.unit_parts import Part, find_parts, related_units
 from ha.lrm.core.unit_steps import (
+    DESTRUCTIVE_TRANSACTION,
     NO_SUCH_UNIT,
     TIMER,
     UNIT,
+    UNIT_BUSY,
     UNIT_EXISTS,
+    UNKNOWN_METHOD,
     Ask,
     EndLift,
     Pause,
@@ -105,8 +108,8 @@ def _start(operation: str, service: Service) -> Dialogue:
     if missing := (yield from _await_requirements(service)):
         reason = f"{service.unit} requires {missing}, which the cluster does not run on this node"
         return UnitOutcome(codes.ERR_GENERIC, f"{reason}: put their resources into one group")
-    for part in parts:
-        yield from _reset_failure(part.unit)
+    for part in parts:  # a job that an earlier stop has ended counts as failed; a unit that is not loaded does not
+        yield from _ask_unless(Ask("ResetFailedUnit", "s", (part.unit,)), NO_SUCH_UNIT)
     for timer in (each for each in service.members if each.endswith(".timer") and is_guardable(each)):
         yield from _forget_last_run(timer)
     yield from _restore_triggers(service)
@@ -127,12 +130,12 @@ def _await_requirements(service: Service) -> Generator[Step, Any, str]:
     return ""
 
 
-def _reset_failure(unit: str) -> Generator[Step, Any, None]:
-    """Have systemd forget that a part has failed, as a job has that an earlier stop has ended."""
+def _ask_unless(ask: Ask, *harmless: str) -> Generator[Step, Any, None]:
+    """Make a call whose refusal with one of these errors must not fail the operation."""
     try:
-        yield Ask("ResetFailedUnit", "s", (unit,))
+        yield ask
     except Refused as refusal:
-        if refusal.name != NO_SUCH_UNIT:  # a unit that is not loaded has not failed
+        if refusal.name not in harmless:
             raise
 
 
@@ -143,7 +146,8 @@ def _restore_triggers(service: Service) -> Generator[Step, Any, None]:
             continue
         path = unit_path(name)
         is_enabled = (yield from get_property(path, UNIT, "UnitFileState", str)) == "enabled"
-        if is_enabled and (yield from units.has_ended(name)):
+        may_start = is_enabled and not (yield from get_property(path, UNIT, "RefuseManualStart", bool))
+        if may_start and (yield from units.has_ended(name)):
             yield from run_job("StartUnit", name, path, wanted=RUNNING_STATES)
 
 
@@ -152,7 +156,8 @@ def _forget_last_run(timer: str) -> Generator[Step, Any, None]:
     path = unit_path(timer)
     is_inactive = (yield from get_property(path, UNIT, "ActiveState", str)) == "inactive"
     if is_inactive and (yield from get_property(path, TIMER, "Persistent", bool)):
-        yield Ask("CleanUnit", "sas", (timer, ["state"]))
+        # systemd has this call since 243, and refuses it while another tool is starting the timer.
+        yield from _ask_unless(Ask("CleanUnit", "sas", (timer, ["state"])), UNKNOWN_METHOD, UNIT_BUSY)
 
 
 # Stop ----------------------------------------------------------------------------------------------------------------
@@ -196,11 +201,9 @@ def _stop_by_conflict(unit: str) -> Generator[Step, Any, None]:
         ("ExecStart", ("a(sasb)", [("/bin/true", ["true"], False)])),
     ]
     name = f"heartbeat-stop-{zlib.crc32(unit.encode()):08x}.service"
-    try:
-        yield Ask("StartTransientUnit", "ssa(sv)a(sa(sv))", (name, "replace", settings, []))
-    except Refused as refusal:
-        if refusal.name != UNIT_EXISTS:  # the call is a repetition
-            raise
+    ask = Ask("StartTransientUnit", "ssa(sv)a(sa(sv))", (name, "replace", settings, []))
+    # The call may be a repetition, or the machine may be shutting down, which stops the unit anyway.
+    yield from _ask_unless(ask, UNIT_EXISTS, DESTRUCTIVE_TRANSACTION)
 
 
 def _serves_another(part: Part, service: Service) -> Generator[Step, Any, bool]:

@@ -3,8 +3,8 @@
 
     new plan, or another tool's daemon-reload ──► ask systemd about each unit ──► write the list, disable ──► reload
 
-One pass runs at a time. A plan has only the units examined that it changes. A reload has all examined, because a
-package may have added a part or enabled a unit.
+One pass runs at a time. After a new plan it examines only the units that have changed. After a reload it examines
+all, because a package may have added a part or enabled a unit.
 """
 
 from __future__ import annotations
