@@ -72,13 +72,14 @@ def test_a_unit_from_its_guard_to_the_removal_of_the_cluster():
         "app.service": SLEEPS + "[Unit]\nWants=worker.service pool@1.service\n" + AT_BOOT + "Alias=alias.service\n",
         "worker.service": "[Unit]\nPartOf=app.service\n" + SLEEPS + "ExecStop=sleep 1\n" + services.RECORDING,
         "pool@.service": "[Unit]\nPartOf=app.service\n" + SLEEPS,
+        "extra.socket": "[Unit]\nPartOf=app.service\n[Socket]\nListenStream=7777\nService=app.service\n" + AT_BOOT,
         "client.service": "[Unit]\nRequires=app.service\nAfter=app.service\n" + SLEEPS,
         "eager.service": "[Unit]\nWants=app.service\n" + SLEEPS + AT_BOOT,
         "agent.service": SLEEPS + AT_BOOT,
     }
     with booted(image_for("heartbeat"), 2) as cluster, cluster.disturbing("n1", "n2", without=cluster.nodes):
         form(cluster, files)
-        cluster.run_on_all("systemctl enable app eager agent")
+        cluster.run_on_all("systemctl enable app eager agent && systemctl enable --now extra.socket")
         cluster.run("n1", "systemctl start app")
         apply(cluster, 'resources: {shop: {agent: "systemd:alias"}, agent: {agent: "systemd:agent", clone: true}}')
         assert cluster.hosts_of("app") == ["n1"], "a running copy is found, and stays"
@@ -95,6 +96,7 @@ def test_a_unit_from_its_guard_to_the_removal_of_the_cluster():
 
         cluster.run("n1", "ha resource move shop n2")  # the witness sees whether the workers overlap
         assert cluster.hosts_of("worker") == ["n2"] and not cluster.hosts_of("pool@2")
+        assert cluster.hosts_of("extra.socket") == ["n2"], "a part that was enabled starts with its unit"
         assert not starts(cluster, "n1", "app")
         reboot(cluster, "n1")
         assert state(cluster, "n1", "eager") == "active" and not has_started(cluster, "n1", "app")

@@ -12,7 +12,8 @@ from ha.root import Root
 
 
 def lifted_guard_findings(root: Root) -> Iterator[Problem]:
-    if units := unit_guards.read_permits(root).get(unit_guards.OPERATOR):
+    lifted = unit_guards.read_permits(root).get(unit_guards.OPERATOR)
+    if units := lifted and lifted & {guard.unit for guard in unit_guards.read_guards(root)}:
         node = root.node_name()
         text = f"`ha node unguard` lets anyone start {listed(sorted(units))} on this node, so a service may run twice"
         remedy = f"stop any second copy there, and run: crm_resource --refresh --node {node}"

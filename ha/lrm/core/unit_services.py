@@ -226,7 +226,9 @@ def _probe(service: Service) -> Dialogue:
         return outcome
     parts = yield from read_parts(service)
     if outcome.rc == codes.NOT_RUNNING and service.planned.plan is not None:  # only it tells a part from a resource
-        for part in (each for each in parts if each.unit not in service.planned.units):
+        # A socket, timer or path does no work itself, and what it triggers has a guard.
+        working = (each for each in parts if TRIGGERS not in part_relations(each.unit))
+        for part in (each for each in working if each.unit not in service.planned.units):
             if not (yield from _serves_another(part, service)) and not (yield from units.has_ended(part.unit)):
                 return UnitOutcome(codes.ERR_GENERIC, f"{service.unit} does not run, but its part {part.unit} does")
     is_permitted = outcome.rc == codes.SUCCESS or service.planned.yields(service.unit)

@@ -21,6 +21,7 @@ from ha.lrm.core.unit_services import Service
 from ha.lrm.core.unit_steps import INVALID_ARGUMENTS, AwaitReload, BusFailure, Refused, RunDialogue, SetPermits, Step
 from ha.lrm.io.unit_permits import Permits
 from ha.lrm.model.execution import UnitsFound
+from ha.lrm.model.unit_parts import TRIGGERS, part_relations
 from ha.lrm.model.unit_plans import PlannedUnits
 from ha.lrm.msg import UnitPlan
 from ha.root import Root
@@ -154,12 +155,12 @@ class UnitGuards:
         assert planned.plan is not None
         if guards is not None:
             unit_guards.write_guards(self._root, guards, planned.plan.cluster)
-        is_part = {
-            coverage.main_name if each == unit else each: each != unit
+        owners = {
+            coverage.main_name if each == unit else each: coverage.main_name
             for unit, coverage in found.items()
             for each in coverage.units
         }
-        return _disable(self._root, is_part, planned.units)
+        return _disable(self._root, owners, planned.units)
 
     def _on_written(self, due: dict[str, bool], guards: set[Guard], disabled: object) -> None:
         is_changed = guards != self._guards
@@ -196,16 +197,26 @@ def _reload() -> Generator[Step, Any, None]:
     yield AwaitReload()
 
 
-def _disable(root: Root, is_part: dict[str, bool], resources: Collection[str]) -> list[str]:
-    """Remove the links by which a boot starts these units, and return the units that had any. Raises OSError."""
+def _disable(root: Root, owners: dict[str, str], resources: Collection[str]) -> list[str]:
+    """Remove the links by which a boot starts these units, and return the units that had any. Raises OSError.
+
+    `owners` has the resource's unit for each. A part that a boot has started starts with that unit from now on.
+    """
     disabled = set()
-    for folder in (each for kind in ("wants", "requires") for each in root.path(LINKS).glob(f"*.target.{kind}")):
-        for unit in is_part.keys() & os.listdir(folder):
-            if is_boot_link(folder.stem, is_part=is_part[unit], resources=resources):
+    for folder in [each for kind in ("wants", "requires") for each in root.path(LINKS).glob(f"*.target.{kind}")]:
+        for unit in owners.keys() & os.listdir(folder):
+            owner = owners[unit]
+            if not is_boot_link(folder.stem, is_part=unit != owner, resources=resources):
+                continue
+            if unit != owner and TRIGGERS not in part_relations(owner):
+                wants = root.path(LINKS) / f"{owner}.wants"
+                wants.mkdir(exist_ok=True)
+                (folder / unit).replace(wants / unit)
+            else:
                 (folder / unit).unlink()
-                disabled.add(unit)
+            disabled.add(unit)
     for link in root.path("/etc").glob("rc[2-5].d/S[0-9][0-9]*"):  # as `update-rc.d disable` does for an init script
-        if (unit := f"{link.name[3:]}.service") in is_part:
+        if (unit := f"{link.name[3:]}.service") in owners:
             link.rename(link.with_name(f"K01{link.name[3:]}"))
             disabled.add(unit)
     return sorted(disabled)
