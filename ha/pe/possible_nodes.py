@@ -69,10 +69,19 @@ def matters_at_boot(resource: Resource, node: str, possible: Collection[str]) ->
     if not (resource.managed or resource.maintenance):
         return False
     if resource.xml.get("class") in GUARDED_CLASSES and not resource.xml.get("type", "").endswith(".mount"):
-        return node not in possible and any(each.name == node for each in resource.probed.values())
+        return node not in possible and _is_probed_on(resource, node)
     clone = resource.outermost
     instances = clone.clone_max if isinstance(clone, Clone) else 1
     return node not in possible or instances < len(possible)
+
+
+def _is_probed_on(resource: Resource, node: str) -> bool:
+    """Return True if the node has probed the resource, and no constraint that turns probes off has been added since."""
+    names = {each.xml_id for each in _lineage(resource)}
+    for each in resource.cluster.document.root.iterfind("configuration/constraints/rsc_location[@resource-discovery]"):
+        if each.get("resource-discovery") != "always" and each.get("rsc") in (None, *names):
+            return False
+    return any(each.name == node for each in resource.probed.values())
 
 
 def _lineage(resource: Resource | None) -> Iterator[Resource]:

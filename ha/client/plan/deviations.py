@@ -42,6 +42,11 @@ def placements(cluster: Cluster) -> dict[str, tuple[str, ...]]:
     return {name: tuple(sorted(each)) for name, each in nodes.items()}
 
 
+def has_promoted(nodes: Iterable[str]) -> bool:
+    """Return True if one of a primitive's `placements` is promoted."""
+    return any(_PROMOTED in node for node in nodes)
+
+
 def fenced_for_stops(cluster: Cluster) -> set[str]:
     """Return a sentence for each stop that has got its node fenced. That has erased its result."""
     return {
@@ -69,9 +74,7 @@ def snapshot(cluster: Cluster) -> Snapshot:
     ]
     running = {name: nodes for name, nodes in placements(cluster).items() if nodes}
     promotable = {each.xml_id for each in view.primitives(cluster.resources) if each.top.promotable}
-    unpromoted = tuple(
-        name for name, nodes in running.items() if name in promotable and not any(_PROMOTED in node for node in nodes)
-    )
+    unpromoted = tuple(name for name, nodes in running.items() if name in promotable and not has_promoted(nodes))
     return Snapshot(placements=running, scores=_digest(scores), events=_digest(events), unpromoted=unpromoted)
 
 

@@ -16,7 +16,7 @@ from ha.cib.language.values import compare_versions
 from ha.client.editing.editor import Editor
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.plan.deviations import fenced_for_stops, placements
+from ha.client.plan.deviations import fenced_for_stops, has_promoted, placements
 from ha.client.plan.prediction import predict
 from ha.client.source.cib import connect
 from ha.client.source.idle import await_idle
@@ -186,9 +186,13 @@ def check_outcome(editor: Editor, restart: Restart) -> list[str]:
     changed = {
         name: now[name] for name, before in restart.placements.items() if before and now.get(name, before) != before
     }
-    if failed and (stopped := sorted(name for name, nodes in changed.items() if not nodes)):
-        text = f"{restart.name} runs again, but {listed(stopped)} did not come back: {failed[0]}"
-        raise ClientError(Exit.ERROR, text, f"see ha explain {stopped[0]}")
+    reduced = sorted(name for name, nodes in changed.items() if len(nodes) < len(restart.placements[name]))
+    if failed and reduced:
+        text = f"{restart.name} runs again, but not all of {listed(reduced)} came back: {failed[0]}"
+        raise ClientError(Exit.ERROR, text, f"see ha explain {reduced[0]}")
+    for name in sorted(restart.members & changed.keys()):
+        if has_promoted(restart.placements[name]) and not has_promoted(changed[name]):
+            raise ClientError(Exit.ERROR, f"{name} runs again, but no instance is promoted", f"see ha explain {name}")
     fenced = sorted(fenced_for_stops(cluster) - restart.fencings)
     return [*fenced, *failed, *(f"{name} now runs on {', '.join(nodes)}" for name, nodes in changed.items() if nodes)]
 

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import re
 import string
 from collections.abc import Generator, Sequence
 from typing import Any
@@ -16,6 +17,8 @@ from ha.lrm.model.units import unit_path
 
 JOURNAL_LINES = 3
 MAX_LINE_LENGTH = 250
+_KEY_LINE = re.compile(r"[A-Za-z0-9+/]{20,}=*|[A-Za-z0-9+/]+=+")
+"""A line of base64, as in a private key."""
 _EXITED, _KILLED, _DUMPED = 1, 2, 3
 """The values of si_code, as in waitid(2)."""
 
@@ -62,6 +65,8 @@ def explained(reason: str, ending: Ending | None, journal: Sequence[str]) -> str
 
 def _masked(line: str) -> str:
     """Also mask the word after the name of a secret, because programs quote a wrong line of their settings."""
+    if _KEY_LINE.fullmatch(line.strip()):
+        return MASK
     words = mask(line).split()
     follows_name = [False, *(is_secret_name(each.strip(string.punctuation)) and MASK not in each for each in words)]
     return " ".join(MASK if is_secret else each for each, is_secret in zip(words, follows_name, strict=False))

@@ -579,6 +579,8 @@ class World(Simulation):
                 self.give(
                     node.name, "lrmd", lrm.Forgotten(resource_id=message.resource_id, user_data=message.user_data)
                 )
+            case lrm.UnitPlan():
+                pass  # these clusters have no units
             case lrm.GetMetadata():
                 self.give(node.name, "lrmd", lrm.Metadata(request_id=message.request_id, rc=0, xml=METADATA))
             case _:

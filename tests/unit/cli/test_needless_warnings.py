@@ -90,6 +90,7 @@ def test_a_cloned_unit_may_start_at_boot_where_it_always_runs(short_path, meta, 
         ("data.mount", (), True, True),
         ("shop.service", ("n1",), True, True),
         ("shop.service", ("n1",), False, False),
+        ("shop.service", ("n1",), "before its probes were turned off", False),
     ],
 )
 def test_an_enabled_unit_matters_only_without_a_guard_and_where_it_is_probed(
@@ -102,7 +103,7 @@ def test_an_enabled_unit_matters_only_without_a_guard_and_where_it_is_probed(
     (links / unit).symlink_to(f"../{unit}")
     history = [{"n1": {"a": operation("a", "monitor", "n1", rc=7, wanted=7)}}] if is_probed else []
     resources = f'<primitive id="a" class="systemd" type="{unit}"/>'
+    constraints = bans(*banned).replace("/>", ' resource-discovery="never"/>' if isinstance(is_probed, str) else "/>")
     assert (
-        len(checked(root, "enabled-at-boot", resources=resources, constraints=bans(*banned), history=history))
-        == matters
+        len(checked(root, "enabled-at-boot", resources=resources, constraints=constraints, history=history)) == matters
     )

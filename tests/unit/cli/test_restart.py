@@ -150,7 +150,7 @@ def test_a_request_that_is_not_committed_is_an_error(node, outcome, rc, words):
     ("banned", "outcome"),
     [
         (["n1"], ["start of b failed on n1: error", "b now runs on n2"]),
-        (["n1", "n2"], "a runs again, but b did not come back: start of b failed on n1: error"),
+        (["n1", "n2"], "a runs again, but not all of b came back: start of b failed on n1: error"),
     ],
 )
 def test_the_outcome_names_a_dependant_that_has_failed(short_path, banned, outcome):
@@ -167,3 +167,10 @@ def test_the_outcome_names_a_dependant_that_has_failed(short_path, banned, outco
         except ClientError as error:
             found = str(error).partition(";")[0]
     assert found == outcome
+
+
+def test_a_restart_that_leaves_no_primary_fails(short_path):
+    wanted = Restart("a", None, frozenset("a"), (), {"a": ("n1 (promoted)",)})
+    text = cib(resources=primitive("a"), history=[running("a", "n1")])
+    with running_node(short_path, text) as node, pytest.raises(ClientError, match="no instance is promoted"):
+        resources.check_restart(node.root, wanted)

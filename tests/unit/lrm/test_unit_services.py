@@ -182,10 +182,13 @@ def test_disabling_leaves_the_links_by_which_a_resource_starts_a_unit(target, is
 
 
 def test_a_reason_has_the_last_lines_that_fit_without_their_secrets():
-    lines = ["x" * 400, "y" * 400, "cannot reach postgresql://shop:hunter2@db/\x1b >>> 'requirepass hunter2'"]
+    lines = ["x " * 200, "y " * 200, "cannot reach postgresql://shop:hunter2@db/\x1b >>> 'requirepass hunter2'"]
     reason = explained("it has failed", Ending("it exited with status 1", 0, False), lines)
-    assert reason.startswith("it has failed: it exited with status 1; its last lines: yyy")
+    assert reason.startswith("it has failed: it exited with status 1; its last lines: y y y")
     assert "cannot reach" in reason and "hunter2" not in reason and reason.isprintable()
+    assert "MIIE" not in explained(
+        "", None, ["MIIEvQIBADANBgkqhkiG9w0BAQEFAASC", "MIIE==", "-----END PRIVATE KEY-----"]
+    )
 
 
 @pytest.mark.parametrize("missing", ["", "usr/lib/ha/share/skipped-start", "etc/ha.d/ha.cf"])
