@@ -20,7 +20,7 @@ from ha.config.agent_metadata import Agent, AgentError
 from ha.lib.environment.passing import passable_environment
 from ha.lib.fence_packages import with_package
 from ha.lrm.model.metadata import heartbeat_metadata, lsb_metadata
-from ha.lrm.model.units import LISTED_SUFFIXES, UNIT_CLASSES, resource_name, unit_metadata, unit_name
+from ha.lrm.model.units import LISTED_SUFFIXES, UNIT_CLASSES, UNIT_DIRECTORIES, resource_name, unit_metadata, unit_name
 from ha.root import Root
 from ha.runner.places import AgentPlaces, agent_environment, find, list_agents, list_providers
 from ha.stonith.io.plugins import STONITH, find_plugin, list_external, plugin_environment
@@ -32,11 +32,6 @@ if TYPE_CHECKING:
 CLASSES = ("ocf", "stonith", "systemd", "lsb", "service", "heartbeat")
 METADATA_TIMEOUT_S = 30
 MAX_SCRIPT_BYTES = 2_000_000
-UNIT_DIRECTORIES = (
-    "/etc/systemd/system", "/run/systemd/system", "/run/systemd/transient", "/run/systemd/generator.early",
-    "/run/systemd/generator", "/run/systemd/generator.late", "/usr/local/lib/systemd/system", "/usr/lib/systemd/system",
-    "/lib/systemd/system",
-)  # fmt: skip
 
 
 class AgentFiles:

@@ -73,6 +73,7 @@ def test_a_unit_from_its_guard_to_the_removal_of_the_cluster():
         "worker.service": "[Unit]\nPartOf=app.service\n" + SLEEPS + "ExecStop=sleep 1\n" + services.RECORDING,
         "pool@.service": "[Unit]\nPartOf=app.service\n" + SLEEPS,
         "extra.socket": "[Unit]\nPartOf=app.service\n[Socket]\nListenStream=7777\nService=app.service\n" + AT_BOOT,
+        "rare.service": "[Unit]\nPartOf=app.service\n" + SLEEPS,
         "client.service": "[Unit]\nRequires=app.service\nAfter=app.service\n" + SLEEPS,
         "eager.service": "[Unit]\nWants=app.service\n" + SLEEPS + AT_BOOT,
         "agent.service": SLEEPS + AT_BOOT,
@@ -84,12 +85,12 @@ def test_a_unit_from_its_guard_to_the_removal_of_the_cluster():
         apply(cluster, 'resources: {shop: {agent: "systemd:alias"}, agent: {agent: "systemd:agent", clone: true}}')
         assert cluster.hosts_of("app") == ["n1"], "a running copy is found, and stays"
 
-        assert not [unit for unit in ("app", "worker", "pool@2", "client") if starts(cluster, "n2", unit)]
+        assert not [unit for unit in ("app", "worker", "pool@2", "rare", "client") if starts(cluster, "n2", unit)]
         cluster.run("n2", "systemctl start app")  # a package's script must not fail
         assert "only the Heartbeat cluster lab starts it" in cluster.run("n2", "journalctl --unit app")
         assert "ha node unguard shop" in cluster.run("n2", "journalctl --unit worker")
         cluster.run("n1", "systemctl restart app && systemctl is-active app worker && systemctl start client")
-        assert starts(cluster, "n1", "pool@2")
+        assert starts(cluster, "n1", "pool@2") and starts(cluster, "n1", "rare")
         for links in cluster.run_on_all("ls /etc/systemd/system/multi-user.target.wants"):
             assert "app.service" not in links and "agent.service" in links
         assert warnings(cluster) == []

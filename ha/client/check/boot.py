@@ -14,7 +14,7 @@ from msgspec import Struct
 
 from ha.client.source.cluster_layer import is_corosync
 from ha.client.source.command_names import SWITCH_MARK
-from ha.config.agent_files import UNIT_DIRECTORIES
+from ha.lrm.model.units import UNIT_DIRECTORIES
 from ha.root import Root
 
 _LASTING_DIRECTORIES = tuple(each for each in UNIT_DIRECTORIES if not each.startswith("/run/"))

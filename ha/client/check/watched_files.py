@@ -8,9 +8,9 @@ import zlib
 
 from ha.client.source import dlm
 from ha.client.source.command_names import ANCHOR, DAEMON_FOLDER, OTHER_FOLDERS, SBIN
-from ha.config.agent_files import UNIT_DIRECTORIES
 from ha.lib.environment.files import OWN_FILES, PACEMAKER_FILES, SBD_FILES
 from ha.lib.unit_guards import LIFT_STAMP
+from ha.lrm.model.units import UNIT_DIRECTORIES
 from ha.root import Root
 from ha.runner.places import AgentPlaces
 

@@ -10,7 +10,7 @@ was banned, or is a part that was installed later. So it is reported.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Generator
+from collections.abc import Callable, Collection, Generator, Mapping
 from typing import Any
 
 from msgspec import Struct
@@ -19,7 +19,7 @@ from ha.lrm.core.unit_jobs import table_rows
 from ha.lrm.core.unit_parts import related_units
 from ha.lrm.core.unit_services import Service, read_parts
 from ha.lrm.core.unit_steps import Ask, ReadHolders, SetPermits, Step
-from ha.lrm.model.unit_parts import is_guardable, template_of
+from ha.lrm.model.unit_parts import is_guardable, may_be_part, template_of
 from ha.lrm.model.units import STOPPED_STATES
 
 SYSTEM_MOUNTS = ("-.mount", "tmp.mount")
@@ -39,18 +39,38 @@ class Coverage(Struct, frozen=True):
     """For each of `units`: the mounts that its start would pull in, and that no boot does."""
 
 
+def read_owners(candidates: Collection[str]) -> Generator[Step, Any, dict[str, set[str]]]:
+    """Return for each unit those of the candidates that are PartOf= it. systemd tells that only of loaded units."""
+    found: dict[str, set[str]] = {}
+    for name in sorted(candidates):
+        for owner in (yield from related_units(_example_of(name), "PartOf")):
+            found.setdefault(owner, set()).add(name)
+    return found
+
+
+def _example_of(unit: str) -> str:
+    """Return a template's instance, because systemd loads no template. Any other unit stands for itself."""
+    return unit.replace("@.", "@any-instance.")
+
+
 def cover(
-    service: Service, *, is_guarded: bool, ends_yield: bool, is_busy: Callable[[], bool]
+    service: Service,
+    parts_by_owner: Mapping[str, set[str]],
+    *,
+    is_guarded: bool,
+    ends_yield: bool,
+    is_busy: Callable[[], bool],
 ) -> Generator[Step, Any, Coverage]:
     """Set the service's permits, and return its guards. `is_guarded` tells whether it has any so far.
 
+    `parts_by_owner` is a result of `read_owners`.
     With `ends_yield`, a service that does not run loses its permits. A running operation sets them itself.
     """
     unit, managed = service.unit, service.planned.units[service.unit]
     if "@." in unit:
         return Coverage()
     lasting = [part.unit for part in (yield from read_parts(service)) if part.is_lasting]
-    further = yield from _further_parts(service, lasting)
+    further = yield from _further_parts(service, lasting, parts_by_owner)
     mounts = {}
     for name in (each for each in (unit, *lasting) if each.endswith((".service", ".target"))):
         mounts[name] = yield from _mounts_on_demand(name, service.planned.units)
@@ -85,24 +105,16 @@ def _mounts_on_demand(unit: str, resources: Collection[str]) -> Generator[Step, 
     return sorted(found)
 
 
-def _further_parts(service: Service, loaded: list[str]) -> Generator[Step, Any, list[str]]:
-    """Return the parts that systemd has not loaded: those that were found before, and templates for all instances."""
+def _further_parts(
+    service: Service, loaded: list[str], parts_by_owner: Mapping[str, set[str]]
+) -> Generator[Step, Any, list[str]]:
+    """Return the parts that systemd has not loaded, and the templates whose instances are all parts."""
     resources, owners = service.planned.units, {service.unit, *loaded}
-    templates = {template_of(each) for each in loaded} - {""}
-    candidates = (templates | set(service.guarded)) - owners - resources.keys()
-    if candidates:
+    if parts_by_owner:
         owners.update((yield from related_units(service.unit, "Names")))
-    found = []
-    for name in sorted(candidates):
-        example = name.replace("@.", "@any-instance.")
-        is_taken = example != name and any(template_of(each) == name for each in resources)
-        if (
-            is_guardable(example)
-            and not is_taken
-            and owners.intersection((yield from related_units(example, "PartOf")))
-        ):
-            found.append(name)
-    return found
+    taken = {*owners, *resources, *map(template_of, resources)}
+    found = set[str]().union(*(parts_by_owner.get(owner, ()) for owner in owners))
+    return sorted(name for name in found if may_be_part([name], taken) and is_guardable(_example_of(name)))
 
 
 def _runs(row: tuple[Any, ...], counts_jobs: bool) -> bool:

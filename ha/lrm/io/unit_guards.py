@@ -9,6 +9,7 @@ all, because a package may have added a part or enabled a unit.
 
 from __future__ import annotations
 
+import contextlib
 import os
 from collections.abc import Callable, Collection, Generator
 from functools import partial
@@ -16,13 +17,14 @@ from typing import Any
 
 from ha.lib import unit_guards
 from ha.lib.unit_guards import NO_MOUNTS, Guard
-from ha.lrm.core.unit_guarding import Coverage, cover, is_boot_link
+from ha.lrm.core.unit_guarding import Coverage, cover, is_boot_link, read_owners
 from ha.lrm.core.unit_services import Service
 from ha.lrm.core.unit_steps import INVALID_ARGUMENTS, AwaitReload, BusFailure, Refused, RunDialogue, SetPermits, Step
 from ha.lrm.io.unit_permits import Permits
 from ha.lrm.model.execution import UnitsFound
 from ha.lrm.model.unit_parts import TRIGGERS, part_relations
 from ha.lrm.model.unit_plans import PlannedUnits
+from ha.lrm.model.units import UNIT_DIRECTORIES, UNIT_NAME
 from ha.lrm.msg import UnitPlan
 from ha.root import Root
 from ha.shell.loop import Loop
@@ -114,17 +116,28 @@ class UnitGuards:
         due, self._due = {unit: flag for unit, flag in self._due.items() if planned.is_guarded(unit)}, {}
         if due:
             services = {unit: self.service(unit) for unit in due}
-            self._run(self._examine(services, due), PASS_TIMEOUT_MS, partial(self._on_examined, planned, due))
+
+            def on_listed(candidates: object) -> None:
+                if not isinstance(candidates, set):
+                    return self._end(due, str(candidates))
+                on_examined = partial(self._on_examined, planned, due)
+                self._run(self._examine(services, due, candidates), PASS_TIMEOUT_MS, on_examined)
+                return None
+
+            self._loop.threads.run(partial(_possible_parts, self._root), on_listed)
         else:
             self._on_examined(planned, due, {})
 
-    def _examine(self, services: dict[str, Service], due: dict[str, bool]) -> Generator[Step, Any, dict[str, Coverage]]:
+    def _examine(
+        self, services: dict[str, Service], due: dict[str, bool], candidates: set[str]
+    ) -> Generator[Step, Any, dict[str, Coverage]]:
+        parts_by_owner = yield from read_owners(candidates)
         owners, found = {guard.owner for guard in self._listed}, {}
         for unit, service in services.items():
             is_busy = partial(self._is_busy, unit)
             try:
                 found[unit] = yield from cover(
-                    service, is_guarded=unit in owners, ends_yield=due[unit], is_busy=is_busy
+                    service, parts_by_owner, is_guarded=unit in owners, ends_yield=due[unit], is_busy=is_busy
                 )
             except Refused as refusal:
                 if not refusal.name.startswith(("org.freedesktop.systemd1.", INVALID_ARGUMENTS)):
@@ -195,6 +208,18 @@ class UnitGuards:
 
 def _reload() -> Generator[Step, Any, None]:
     yield AwaitReload()
+
+
+def _possible_parts(root: Root) -> set[str]:
+    """Return the units whose file or drop-in mentions PartOf, so that systemd need not load all. Raises OSError."""
+    found = set()
+    for folder in map(root.path, UNIT_DIRECTORIES):
+        for path in (*folder.glob("*.*"), *folder.glob("*.d/*.conf")):
+            name = path.name if path.parent == folder else path.parent.stem
+            with contextlib.suppress(FileNotFoundError):  # a reload or a package may be replacing it
+                if UNIT_NAME.fullmatch(name) and path.is_file() and b"PartOf" in path.read_bytes():
+                    found.add(name)
+    return found
 
 
 def _disable(root: Root, owners: dict[str, str], resources: Collection[str]) -> list[str]:

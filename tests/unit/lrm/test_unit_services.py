@@ -8,7 +8,7 @@ import pytest
 from ha.lib import unit_guards
 from ha.lrm.core import unit_services
 from ha.lrm.core.unit_failures import Ending, explained
-from ha.lrm.core.unit_guarding import cover, is_boot_link
+from ha.lrm.core.unit_guarding import cover, is_boot_link, read_owners
 from ha.lrm.core.unit_services import Service
 from ha.lrm.core.unit_steps import Ask, AwaitJob
 from ha.lrm.io.unit_permits import Permits
@@ -41,9 +41,9 @@ class Node:
     def cover(self, *arguments, **more):
         return self.coverage(*arguments, **more).units
 
-    def coverage(self, unit, is_guarded=False, ends_yield=False, guarded=()):
-        service = Service(unit, self.planned, guarded)
-        return self.finish(cover(service, is_guarded=is_guarded, ends_yield=ends_yield, is_busy=lambda: False))
+    def coverage(self, unit, is_guarded=False, ends_yield=False, candidates=()):
+        service, parts = Service(unit, self.planned), self.finish(read_owners(candidates))
+        return self.finish(cover(service, parts, is_guarded=is_guarded, ends_yield=ends_yield, is_busy=lambda: False))
 
     def finish(self, dialogue):
         """Return the dialogue's outcome, or None if it keeps waiting."""
@@ -165,11 +165,11 @@ def test_heartbeat_itself_gets_no_guard(tmp_path):
 
 
 @pytest.mark.parametrize(("others", "templates"), [({}, ["w@.service"]), ({"w@2": {}}, [])])
-def test_a_guard_covers_all_instances_of_a_part_and_parts_that_are_no_longer_loaded(tmp_path, others, templates):
+def test_a_guard_covers_all_instances_of_a_part_and_parts_that_are_not_loaded(tmp_path, others, templates):
     part = {"PartOf": ["a.service"]}
     units = {"a.service": ACTIVE | {"ConsistsOf": ["w@1.service"]}, "w@1.service": part, "w@any-instance.service": part}
     node = Node(tmp_path, units | {"rare.service": part, "former.service": {}}, {"a": {}} | others)
-    guards = node.cover("a.service", guarded=("rare.service", "former.service"))
+    guards = node.cover("a.service", candidates=("rare.service", "former.service", "w@.service"))
     assert sorted(guards) == node.permitted == ["a.service", "rare.service", *templates, "w@1.service"]
 
 
