@@ -112,6 +112,7 @@ def test_pacemaker_2_is_checked_adopted_in_spite_of_kills_and_handed_back():
         with moving_to(cluster, "Pacemaker"):
             follow(cluster, "Hand back")
         cluster.run_on_all("! ls /run/systemd/system/*.service.d/*heartbeat.conf")
+        cluster.run_on_all("! ls /run/systemd/generator/*.d/*heartbeat-guard.conf")
 
 
 @pytest.mark.gate
@@ -136,6 +137,7 @@ def test_pacemaker_3_is_adopted_after_a_failed_step_and_handed_back_in_maintenan
             cluster.run(ALPHA, "crm_attribute --name maintenance-mode --delete && crm_resource --wait")
         assert 'name="cores" value="8"' in cluster.run(ALPHA, "cibadmin --query --xpath //status//utilization")
         cluster.run_on_all("! ls /run/systemd/system/*.service.d/*heartbeat.conf")
+        cluster.run_on_all("! ls /run/systemd/generator/*.d/*heartbeat-guard.conf")
 
 
 def test_a_cluster_that_began_with_heartbeat_returns_from_a_failed_hand_back_and_then_goes_to_pacemaker_3():
