@@ -265,7 +265,8 @@ def commit(
     in_doubt = {each.xml_id for each in view.primitives(cluster.resources) if each.active and each.failed}
     changed = tuple(each for each in placements if each.before != each.after and each.resource not in in_doubt)
     remedies = tuple(filter(None, failures.values()))
-    notes = (*_failed_stops(earlier, cluster), *kept, *outcome.notes)
+    fencings = sorted(fenced_for_stops(cluster) - fenced_for_stops(earlier))
+    notes = (*fencings, *kept, *outcome.notes)
     return Result(changed, tuple(failures), outcome.stopped, notes, replanned, remedies)
 
 
@@ -284,10 +285,6 @@ def read_cluster(root: Root) -> Cluster:
 def enumerate_names(names: Iterable[str]) -> str:
     """Join names for a sentence, and count those beyond the first few."""
     return listed(names, MAX_NAMED)
-
-
-def _failed_stops(earlier: Cluster, cluster: Cluster) -> list[str]:
-    return sorted(fenced_for_stops(cluster) - fenced_for_stops(earlier))
 
 
 def _misses(goal: Goal, cluster: Cluster, hidden: frozenset[str]) -> Iterator[Error]:

@@ -177,9 +177,16 @@ class LiveCib:
         return self._write("modify", "status", "", xml, allow_create=False, force=False, user="", durable=True)
 
     def _write(
-        self, operation: Operation, scope: str, xpath: str, xml: str, allow_create: bool, force: bool, user: str,
+        self,
+        operation: Operation,
+        scope: str,
+        xpath: str,
+        xml: str,
+        allow_create: bool,
+        force: bool,
+        user: str,
         durable: bool = False,
-    ) -> Written:  # fmt: skip
+    ) -> Written:
         answer = self._ask(
             lambda name: Write(
                 request_id=name, operation=operation, scope=scope, xpath=xpath, xml=xml, allow_create=allow_create,

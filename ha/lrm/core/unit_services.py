@@ -39,7 +39,7 @@ from ha.lrm.core.unit_steps import (
 )
 from ha.lrm.core.units import STATE_POLL_MS, Dialogue, UnitOutcome
 from ha.lrm.model import codes
-from ha.lrm.model.unit_parts import TRIGGERS, is_guardable, part_relations
+from ha.lrm.model.unit_parts import is_guardable, is_trigger
 from ha.lrm.model.unit_plans import PlannedUnits
 from ha.lrm.model.units import RUNNING_STATES, unit_path
 
@@ -216,7 +216,7 @@ def _serves_another(part: Part, service: Service) -> Generator[Step, Any, bool]:
 
 
 def _probe(service: Service) -> Dialogue:
-    may_be_dormant = TRIGGERS not in part_relations(service.unit) and not service.planned.yields(service.unit)
+    may_be_dormant = not is_trigger(service.unit) and not service.planned.yields(service.unit)
     if may_be_dormant and (yield from units.is_dormant(service.unit)):
         yield SetPermits(service.unit, ())
         yield EndLift(service.permitted)
@@ -227,7 +227,7 @@ def _probe(service: Service) -> Dialogue:
     parts = yield from read_parts(service)
     if outcome.rc == codes.NOT_RUNNING and service.planned.plan is not None:  # only it tells a part from a resource
         # A socket, timer or path does no work itself, and what it triggers has a guard.
-        working = (each for each in parts if TRIGGERS not in part_relations(each.unit))
+        working = (each for each in parts if not is_trigger(each.unit))
         for part in (each for each in working if each.unit not in service.planned.units):
             if not (yield from _serves_another(part, service)) and not (yield from units.has_ended(part.unit)):
                 return UnitOutcome(codes.ERR_GENERIC, f"{service.unit} does not run, but its part {part.unit} does")

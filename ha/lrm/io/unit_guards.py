@@ -22,7 +22,7 @@ from ha.lrm.core.unit_services import Service
 from ha.lrm.core.unit_steps import INVALID_ARGUMENTS, AwaitReload, BusFailure, Refused, RunDialogue, SetPermits, Step
 from ha.lrm.io.unit_permits import Permits
 from ha.lrm.model.execution import UnitsFound
-from ha.lrm.model.unit_parts import TRIGGERS, part_relations
+from ha.lrm.model.unit_parts import is_trigger
 from ha.lrm.model.unit_plans import PlannedUnits
 from ha.lrm.model.units import UNIT_DIRECTORIES, UNIT_NAME
 from ha.lrm.msg import UnitPlan
@@ -233,7 +233,7 @@ def _disable(root: Root, owners: dict[str, str], resources: Collection[str]) -> 
             owner = owners[unit]
             if not is_boot_link(folder.stem, is_part=unit != owner, resources=resources):
                 continue
-            if unit != owner and TRIGGERS not in part_relations(owner):
+            if unit != owner and not is_trigger(owner):
                 wants = root.path(LINKS) / f"{owner}.wants"
                 wants.mkdir(exist_ok=True)
                 (folder / unit).replace(wants / unit)

@@ -20,15 +20,27 @@ MAX_PARTS = 1_000
 _TRIGGERING_SUFFIXES = (".timer", ".socket", ".path")
 _GUARDABLE_SUFFIXES = (".service", ".socket", ".timer", ".path", ".target")
 _NEEDED_BY_THE_NODE = (
-    *NODE_UNITS, "heartbeat-resources.service", "corosync.service", "corosync-qdevice.service", "sbd.service",
-    "dbus.service", "dbus.socket", "dbus-broker.service", "systemd-journald.service",
-)  # fmt: skip
+    *NODE_UNITS,
+    "heartbeat-resources.service",
+    "corosync.service",
+    "corosync-qdevice.service",
+    "sbd.service",
+    "dbus.service",
+    "dbus.socket",
+    "dbus-broker.service",
+    "systemd-journald.service",
+)
 """With a guard on one of these, the node could not start again, and so could never remove that guard."""
+
+
+def is_trigger(unit: str) -> bool:
+    """Return True for a timer, socket or path, whose work another unit does."""
+    return unit.endswith(_TRIGGERING_SUFFIXES)
 
 
 def part_relations(unit: str) -> tuple[str, ...]:
     """Return the properties of the unit that list its parts."""
-    return (TRIGGERS, CONSISTS_OF) if unit.endswith(_TRIGGERING_SUFFIXES) else (CONSISTS_OF,)
+    return (TRIGGERS, CONSISTS_OF) if is_trigger(unit) else (CONSISTS_OF,)
 
 
 def may_be_part(names: Iterable[str], taken: Container[str]) -> bool:

@@ -15,10 +15,16 @@ UNIT_CLASSES = ("systemd", "service")
 SUFFIXES = (".service", ".socket", ".mount", ".timer", ".path", ".target", ".device", ".swap", ".slice", ".scope")
 LISTED_SUFFIXES = (".service", ".socket", ".mount", ".timer", ".path")
 UNIT_DIRECTORIES = (
-    "/etc/systemd/system", "/run/systemd/system", "/run/systemd/transient", "/run/systemd/generator.early",
-    "/run/systemd/generator", "/run/systemd/generator.late", "/usr/local/lib/systemd/system", "/usr/lib/systemd/system",
+    "/etc/systemd/system",
+    "/run/systemd/system",
+    "/run/systemd/transient",
+    "/run/systemd/generator.early",
+    "/run/systemd/generator",
+    "/run/systemd/generator.late",
+    "/usr/local/lib/systemd/system",
+    "/usr/lib/systemd/system",
     "/lib/systemd/system",
-)  # fmt: skip
+)
 UNIT_NAME = re.compile(r"[A-Za-z0-9:_.\\@-]{1,240}")
 
 RUNNING_STATES = frozenset({"active", "reloading", "refreshing"})
