@@ -5,7 +5,7 @@ The agent starts, checks, promotes, demotes, rewinds and stops the server. Seven
 
 1. A commit waits for one replica, so two servers have it. The agent asks the server whether that is in effect.
 2. A promotion needs the answers of all servers but one, so one of those two answers. The promoted server first
-   fetches what it lacks from the most advanced.
+   fetches what it lacks from the most advanced. In a pair, it must have caught up with the other since its start.
 3. A server always starts as a replica without a connection. It connects to a primary only if that has all of its WAL,
    because a diverged replica would confirm commits that it has not received. Otherwise it is rewound first.
 4. A primary commits without a replica only while the CIB marks it as the sole copy. No other server is promoted
@@ -23,18 +23,19 @@ The agent runs during a failover, so it imports little, and reaches the cluster 
 Pure functions:
 
 positions   where a server's WAL ends, and rules 2, 3, 5 and 6
-election    the promotion scores
+election    whether a server may be promoted, and the promotion scores
 settings    rule 1
 health      the warnings of a monitor
 control     the control file
 
 Access to the outside, which the tests replace with a fake:
 
-clock       waiting
-server      the local server's files, programs and processes
-queries     SQL for any server
-wal         WAL files, and the archive
-cluster     the scores in the cluster, and the mark of the sole copy
+clock         waiting
+server        the local server's files, programs and processes
+surroundings  the environment that Debian gives a server
+queries       SQL for any server
+wal           WAL files, and the archive
+cluster       the scores in the cluster, and the mark of the sole copy
 
 The agent's steps:
 
@@ -42,6 +43,8 @@ memory      what one action passes on to the next
 stopping    a stop within a time limit
 timelines   the records of the cluster's own timelines, and the search for strays
 rewinding   the rewind
+archiving   the program that archives what a former primary has left
+candidacy   the facts for the decision about a promotion
 replica     starting, following a primary, and rating
 primary     promotion, demotion, and committing alone
 monitoring  the monitor

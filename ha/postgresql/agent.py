@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from ha.lib.errors import Error
+from ha.postgresql.candidacy import Candidacy
 from ha.postgresql.cluster import Cluster
 from ha.postgresql.election import Score
 from ha.postgresql.health import State
@@ -17,6 +18,7 @@ from ha.postgresql.monitoring import WITHOUT_WAL, Monitor
 from ha.postgresql.primary import Primary, UnsafePrimary
 from ha.postgresql.queries import Queries
 from ha.postgresql.replica import Replica
+from ha.postgresql.rewinding import Rewinder
 from ha.postgresql.server import NoAnswer, NoConnection, NotInstalled, Server, has_process, node_names
 from ha.postgresql.settings import SOURCE
 from ha.postgresql.timelines import Timelines
@@ -38,13 +40,15 @@ class Agent:
         self, server: Server, queries: Queries, wal: Wal, cluster: Cluster, environment: Mapping[str, str]
     ) -> None:
         self._server, self._queries, self._cluster, self._environment = server, queries, cluster, environment
+        timeout_ms = environment.get("OCF_RESKEY_CRM_meta_timeout") or DEFAULT_TIMEOUT_MS
+        self._deadline = deadline = server.clock.now() + int(timeout_ms) / 1000
         self._memory = memory = Memory(server.run_file("memory"), server.clock)
         timelines = Timelines(server, queries, cluster)
-        self._replica = Replica(server, queries, wal, cluster, timelines, memory)
-        self._primary = Primary(server, queries, wal, cluster, self._replica, timelines)
+        self._candidacy = Candidacy(server, queries, cluster)
+        rewinder = Rewinder(server, queries, wal, timelines, lambda: deadline - server.clock.now())
+        self._replica = Replica(server, queries, wal, cluster, timelines, memory, self._candidacy, rewinder)
+        self._primary = Primary(server, queries, wal, cluster, self._replica, timelines, self._candidacy)
         self._monitor = Monitor(server, queries, wal, cluster, memory, self._replica, self._primary)
-        timeout_ms = environment.get("OCF_RESKEY_CRM_meta_timeout") or DEFAULT_TIMEOUT_MS
-        self._deadline = server.clock.now() + int(timeout_ms) / 1000
 
     def run(self, action: str) -> int:
         """Run an action, and return its exit code."""
@@ -83,13 +87,16 @@ class Agent:
         return state.is_primary, state
 
     def validate_all(self) -> int:
+        self._server.check_version()
         self._check_node()
         self._server.configured("port")  # fails on a mistake in its settings
+        self._server.read_surroundings()
         return SUCCESS
 
     def start(self) -> int:
         self._check_node()
         self._memory.clear()
+        self._candidacy.record_start()
         if not self._server.pid():
             self._replica.start()
         is_primary, state = self._role()
@@ -144,7 +151,8 @@ class Agent:
         is_primary, state = self._role()
         if is_primary:
             successors = self._notified("promote") or set(self._cluster.others)
-            self._primary.demote(state, successors, self._time_left_s())
+            goes_on = bool(self._notified("active") - self._notified("stop"))
+            self._primary.demote(state, successors, self._time_left_s(), goes_on=goes_on)
             if self._cluster.node not in self._notified("stop"):
                 self._replica.start()
         return SUCCESS

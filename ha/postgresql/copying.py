@@ -11,13 +11,14 @@ from xml.etree import ElementTree
 from ha.lib import whole_file
 from ha.lib.errors import Error
 from ha.postgresql import wal_folder
+from ha.postgresql.candidacy import new_copy_marker
 from ha.postgresql.cluster import Cluster, run_tool
-from ha.postgresql.positions import primary_of
+from ha.postgresql.positions import Position, primary_of
 from ha.postgresql.queries import Queries
-from ha.postgresql.replica import new_copy_marker
 from ha.postgresql.rewinding import rewind_marker, timestamp
 from ha.postgresql.server import NoConnection, Server, node_names, wait_until
 from ha.postgresql.timelines import Timelines
+from ha.postgresql.wal import Wal
 from ha.root import Root
 
 RESTART_TIMEOUT_S = 60
@@ -60,14 +61,32 @@ def copy(server: Server) -> None:
         raise Error("the cluster does not manage this server", f"run on the primary's node: ha-postgresql setup {node}")
     _check_replaceable(server)
     cluster = Cluster(TOOLS, resource.name, node, frozenset(resource.nodes))
-    answers, errors, _ = Timelines(server, Queries(server), cluster).survey(cluster.others, with_own=False)
+    timelines = Timelines(server, Queries(server), cluster)
+    answers, errors, _ = timelines.survey(cluster.others, with_own=False)
     if (source := primary_of(answers)) is None:
         raise Error("; ".join(["no primary answers", *(f"{name}: {text}" for name, text in errors.items())]))
+    _withhold_foreign_wal(server, timelines, answers[source])
     if replace_data(server, source):
         wait_until(server.pid, RESTART_TIMEOUT_S)  # The cluster records the stop as a failure, and then restarts it.
     run_tool(TOOLS, "crm_resource", "--cleanup", "--resource", resource.name, "--node", node)
     run_tool(TOOLS, "crm_resource", "--wait")
     print(f"{node}: the server {'runs' if server.pid() else 'is stopped; to see why: ha explain ' + resource.name}")
+
+
+def _withhold_foreign_wal(server: Server, timelines: Timelines, primary: Position) -> None:
+    """Set unarchived files aside unless they are from the primary's history. Its own files may have the same names."""
+    if not server.has_unarchived():
+        return
+    try:
+        is_related = primary.end_of(timelines.of_files(Wal(server).newest_timeline())) is not None
+    except Error as error:
+        print(f"{own_name()}: warning: cannot read the former data: {error}", file=sys.stderr)
+        is_related = False
+    if not is_related:
+        aside = old_folder(server, "unarchived")
+        with server.as_owner():
+            server.unarchived.rename(aside)
+        print(f"{own_name()}: the WAL files in {aside} may be from another history, and are not archived")
 
 
 def _check_replaceable(server: Server) -> None:

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Which promotion score a replica deserves, as pure functions. They apply the rules that a promotion applies."""
+"""Whether a server may be promoted, and which promotion score a replica deserves, as pure functions."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Set
+from collections.abc import Callable, Mapping, Set
 from enum import IntEnum
 from typing import NamedTuple
 
@@ -14,7 +14,7 @@ CAUGHT_UP_BYTES = 16 * 1024 * 1024
 
 
 class Score(IntEnum):
-    """Scores only choose whom the cluster tries first. The promotion itself checks whether it is safe."""
+    """The agent's permission for a promotion, and its order of preference."""
 
     PRIMARY = 1000
     CAUGHT_UP = 100
@@ -24,11 +24,11 @@ class Score(IntEnum):
     NO_FAILOVER = -1
     """The replica could not replace a lost primary. A constraint can still choose it for a switchover."""
     NEVER = -1_000_000
-    """-INFINITY. Without any score, a constraint could still have the primary demoted in favour of this server."""
+    """-INFINITY. Without any score, Pacemaker would let a constraint demote the primary in favour of this server."""
 
 
 class Rating(NamedTuple):
-    score: Score | None
+    score: Score
     reason: str = ""
     """What the operator should know. Empty for a healthy replica."""
     lacks_primary: bool = False
@@ -43,12 +43,78 @@ class Survey(NamedTuple):
     strays: set[str]
 
 
+class Candidate(NamedTuple):
+    """What only the local agent knows of its server."""
+
+    node: str
+    wrong_setting: Error | None
+    has_streamed: bool
+    """False for a copy that has received no WAL."""
+    system: str
+    """The identifier of the database that the server is meant to have."""
+    peer_rank: tuple[int, int] | None
+    """In a pair, where the other server's WAL ended at its first answer after this one's start. None before that."""
+    marking_command: str
+
+
+def source_for_promotion(
+    candidate: Candidate,
+    answers: Mapping[str, Position],
+    nodes: Set[str],
+    sole_copies: Set[str],
+    why_not_fetch: Callable[[str, int], str],
+) -> str:
+    """Return the node with every acknowledged write, which may be the candidate's. Raise Error to refuse it.
+
+    `why_not_fetch` returns why the candidate cannot stream from a node's server, beginning at an LSN, or "".
+    """
+    node, own = candidate.node, answers[candidate.node]
+    if candidate.wrong_setting:
+        raise candidate.wrong_setting
+    if own.system != candidate.system:
+        raise Error(
+            "the data's folder has another database than before, which may be empty, so the server is not promoted",
+            "if that is intended, delete heartbeat.system in conf.d/zz-heartbeat-role.conf",
+        )
+    best = most_advanced(node, answers, nodes, sole_copies)
+    if node not in sole_copies:
+        _check_is_current(candidate, answers)
+    if best == node:
+        return node
+    end = answers[best].end_of(own)
+    if end is None or own.replayed_lsn > end:
+        raise Error(f"the server has diverged from the one on {best}, which has later writes")
+    if cause := _missing_slot(node, own, answers[best]) or why_not_fetch(best, min(own.lsn, end)):
+        raise Error(f"the server cannot fetch the last writes from {best}: {cause}")
+    return best
+
+
+def _check_is_current(candidate: Candidate, answers: Mapping[str, Position]) -> None:
+    if not candidate.has_streamed:
+        raise Error(
+            "the server has never streamed since its data was copied, so it is not promoted",
+            f"start the source of the copy, or if that is lost, run: {candidate.marking_command}",
+        )
+    if not is_alone(candidate.node, answers):
+        return
+    # A node that was away may have an old CIB, without its peer's mark.
+    if candidate.peer_rank is None:
+        raise Error("the other server has not answered since this one has started, and may have later writes")
+    if answers[candidate.node].rank < candidate.peer_rank:
+        raise Error("the server has not caught up with the other one since its start")
+
+
+def is_alone(node: str, answers: Mapping[str, Position]) -> bool:
+    """Return True if no other server with this node's database has answered."""
+    return all(name == node or each.system != answers[node].system for name, each in answers.items())
+
+
 def rate_follower(
-    node: str, source: str, survey: Survey, nodes: Set[str], sole_copies: Set[str], unreceived_bytes: int
+    candidate: Candidate, source: str, survey: Survey, nodes: Set[str], sole_copies: Set[str], unreceived_bytes: int
 ) -> Rating:
     """Rate a replica that receives WAL from the primary on `source`, by whether it could replace it now."""
     remaining = {name: each for name, each in survey.answers.items() if name != source}
-    if obstacle := _obstacle_to_failover(node, source, remaining, survey.errors, nodes, sole_copies):
+    if obstacle := _obstacle_to_failover(candidate, source, remaining, survey.errors, nodes, sole_copies):
         return Rating(Score.NO_FAILOVER, f"the replica could not replace a lost primary: {obstacle}")
     score = Score.CAUGHT_UP if unreceived_bytes < CAUGHT_UP_BYTES else Score.BEHIND
     if source in survey.errors:
@@ -56,25 +122,21 @@ def rate_follower(
     return Rating(score)
 
 
-def score_without_stream(source: str, sole_copies: Set[str]) -> Score:
-    """Return the score of a replica that once received WAL, but cannot follow the primary on `source` now."""
-    return Score.NO_FAILOVER if source in sole_copies else Score.BEHIND
-
-
 def _obstacle_to_failover(
-    node: str,
+    candidate: Candidate,
     source: str,
     remaining: Mapping[str, Position],
     errors: Mapping[str, str],
     nodes: Set[str],
     sole_copies: Set[str],
 ) -> str:
+    node = candidate.node
     if source in sole_copies:
         return f"{source} commits alone until a replica has caught up"
     if silent := sorted(errors.keys() - {source}):
         return f"a promotion needs the server on {silent[0]}: {errors[silent[0]]}"
-    try:
-        most_advanced(node, remaining, nodes, sole_copies)
+    try:  # The other replica has just admitted this one, and both get the same WAL.
+        source_for_promotion(candidate, remaining, nodes, sole_copies, lambda _node, _lsn: "")
     except Error as error:
         return error.text
     # A new primary commits only once one of the others follows it.
@@ -85,22 +147,13 @@ def _obstacle_to_failover(
 def _why_not_follow(name: str, follower: Position, node: str, successor: Position) -> str:
     if node in follower.unreached:
         return f"{name} cannot log in to it"
-    if follower.needed_slot and follower.needed_slot not in successor.slots:
+    return _missing_slot(name, follower, successor)
+
+
+def _missing_slot(name: str, follower: Position, source: Position) -> str:
+    if follower.needed_slot and follower.needed_slot not in source.slots:
         return f"it lacks the slot {follower.needed_slot}, which is the primary_slot_name of {name}"
     return ""
-
-
-def score_as_candidate(
-    node: str, answers: Mapping[str, Position], nodes: Set[str], sole_copies: Set[str], *, has_source: bool
-) -> Score | None:
-    """Return the score while there is no primary, or None for a diverged server. Raise Error if a promotion would."""
-    best = most_advanced(node, answers, nodes, sole_copies)
-    # A node that has started alone may have an old CIB, without its peer's mark.
-    if not (len(answers) > 1 or node in sole_copies or has_source):
-        raise Error("the other server has not answered since this one has started, and may have later writes")
-    if best == node:
-        return Score.MOST_ADVANCED
-    return Score.BEHIND if answers[best].contains(answers[node].as_replayed()) else None
 
 
 def can_elect_without(node: str, answers: Mapping[str, Position], nodes: Set[str], sole_copies: Set[str]) -> bool:

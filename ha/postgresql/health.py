@@ -135,7 +135,7 @@ def warnings_of_replica(state: State, health: Health, host: Host, stalled_s: flo
     elif stalled_s >= REPLAY_STALL_S:
         yield "the replay does not advance, which delays a failover; look for a long query on this replica"
     if host.unarchived:
-        yield f"the archive lacks the WAL files in {host.unarchived}; archive them, and then delete them"
+        yield f"the archive lacks the WAL files in {host.unarchived}; if they stay there, see the server's log"
     for slot in health.slots:
         if slot.holds_wal and not slot.is_used:
             yield f"the unused slot {slot.name} holds WAL; run there: SELECT pg_drop_replication_slot('{slot.name}')"

@@ -103,7 +103,7 @@ class Monitor:
 
     def _check_replica(self, state: State) -> Iterator[str]:
         if state.is_paused and (limits := self._server.control().higher_limits(state.limits)):
-            self._replica.set_score(None)
+            self._replica.set_score(Score.NEVER)
             raise NeedsRestart(f"the replay needs a restart with the primary's higher {' and '.join(limits)}")
         has_just_lost_wal = not state.is_streaming and not self._memory.get(WITHOUT_WAL)
         self._memory.record(WITHOUT_WAL, not state.is_streaming)
@@ -115,6 +115,8 @@ class Monitor:
         may_be_failover = rating.lacks_primary and unchanged_s < GRACE_S and not self._memory.has_failed
         if rating.reason and not may_be_failover:
             yield rating.reason
+        if state.is_streaming:  # Otherwise the files may be from a timeline whose number the primary has used too.
+            self._wal.archive_in_background()
         found, own = self._queries.health(), self._queries.position()
         stalled_s = self._memory.record("replayed", own.replayed_lsn if own.replayed_lsn < own.lsn else None)
         is_waiting = state.is_streaming and own.replayed_lsn < own.lsn

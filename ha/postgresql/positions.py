@@ -121,15 +121,25 @@ def possible_forks(primary: Position, checkpoint_timeline: int) -> list[Switch]:
     return [each for each in primary.history if each.timeline >= checkpoint_timeline]
 
 
+def rank_text(rank: tuple[int, int]) -> str:
+    return f"{rank[0]} {rank[1]}"
+
+
+def parse_rank(text: str) -> tuple[int, int] | None:
+    """Parse a `rank_text`. Return None for an empty or invalid one."""
+    words = text.split()
+    return (int(words[0]), int(words[1])) if len(words) == 2 and all(map(str.isdecimal, words)) else None
+
+
 def copy_record(position: Position) -> str:
     """Return the text that records where the WAL of a new copy ends."""
-    return f"{position.timeline} {position.lsn}\n"
+    return f"{rank_text(position.rank)}\n"
 
 
 def has_advanced(position: Position, record: str) -> bool:
     """Return True if the server has WAL beyond its `copy_record`, which is empty until its first start."""
-    words = record.split()
-    return len(words) == 2 and all(map(str.isdecimal, words)) and position.rank > tuple(map(int, words))
+    rank = parse_rank(record)
+    return rank is not None and position.rank > rank
 
 
 def primary_of(answers: Mapping[str, Position]) -> str | None:

@@ -8,9 +8,11 @@ from collections.abc import Callable, Set
 from typing import NoReturn
 
 from ha.lib.errors import Error
+from ha.postgresql.candidacy import Candidacy
 from ha.postgresql.cluster import Cluster
+from ha.postgresql.election import Score, is_alone
 from ha.postgresql.health import Sender, State
-from ha.postgresql.positions import Position, most_advanced
+from ha.postgresql.positions import Position
 from ha.postgresql.queries import Queries
 from ha.postgresql.replica import Replica
 from ha.postgresql.server import NoAnswer, Server
@@ -30,10 +32,18 @@ class UnsafePrimary(Error):
 
 class Primary:
     def __init__(
-        self, server: Server, queries: Queries, wal: Wal, cluster: Cluster, replica: Replica, timelines: Timelines
+        self,
+        server: Server,
+        queries: Queries,
+        wal: Wal,
+        cluster: Cluster,
+        replica: Replica,
+        timelines: Timelines,
+        candidacy: Candidacy,
     ) -> None:
         self._server, self._queries, self._wal, self._cluster = server, queries, wal, cluster
         self._replica, self._timelines, self._clock = replica, timelines, server.clock
+        self._candidacy = candidacy
 
     def promote(self, peers: Set[str]) -> None:
         """Promote the server once it has every acknowledged write. `peers` are the other nodes with a server."""
@@ -46,19 +56,17 @@ class Primary:
         own = answers[cluster.node]
         if own.is_primary:
             return
-        if error := self._wrong_setting():
-            self._replica.set_score(None)
-            raise error
         sole_copies = cluster.sole_copies()
-        best = most_advanced(cluster.node, answers, cluster.nodes, sole_copies)
-        # If all servers answer, a new copy that a constraint prefers can still stream from its source now.
-        if best == cluster.node or answers.keys() != cluster.nodes:
-            self._replica.check_has_streamed(sole_copies)
-        if best != cluster.node:
-            own = self._catch_up(best, answers[best])
+        try:
+            best = self._candidacy.choose_source(answers, self._queries.state().settings, sole_copies)
+            if best != cluster.node:
+                own = self._catch_up(best, answers[best])
+        except Error:
+            self._replica.set_score(Score.NEVER)
+            raise
         for node in sole_copies - {cluster.node}:
             cluster.unmark_sole_copy(node)
-        if len(answers) == 1:
+        if is_alone(cluster.node, answers):
             self.commit_alone()
         self._timelines.sign_next(own.timeline)
         # PostgreSQL would prefer the archive's copy of the signed file, which lacks the signature.
@@ -71,12 +79,7 @@ class Primary:
         self._timelines.approve(timeline)
 
     def _wrong_setting(self) -> Error | None:
-        settings = self._queries.state().settings
-        if error := settings.obstacle_to_promotion():
-            return error
-        if not waits_for_replica(settings.in_effect[CONFIRMERS].value, self._cluster.others):
-            return Error(f"the server does not have the agent's {CONFIRMERS}", f"see {self._server.log}")
-        return None
+        return self._candidacy.wrong_setting(self._queries.state().settings)
 
     def check_timeline(self, timeline: int | None) -> None:
         """Raise UnsafePrimary if the running primary is a stray. The timeline is None if the server cannot be asked."""
@@ -119,7 +122,7 @@ class Primary:
     def _catch_up(self, node: str, target: Position) -> Position:
         if not self._replica.can_follow(node, target):
             raise Error(f"the server has diverged from the one on {node}, which has later writes")
-        self._replica.connect(node)
+        self._replica.connect(node, target)
         try:
             self._queries.release_replay()
             while (own := self._queries.position()).rank < target.rank:
@@ -129,8 +132,12 @@ class Primary:
             self._replica.disconnect()
         return own
 
-    def demote(self, state: State | None, successors: Set[str], limit_s: float) -> None:
-        """Shut down, which sends all WAL to the replicas. `state` is None if the server cannot be asked."""
+    def demote(self, state: State | None, successors: Set[str], limit_s: float, *, goes_on: bool) -> None:
+        """Shut down, which sends all WAL to the replicas.
+
+        `state` is None if the server cannot be asked. `goes_on` is False if all servers stop. The unarchived files then
+        stay with PostgreSQL, because the operator may start or upgrade this server by hand.
+        """
         began = self._clock.now()
         if state:
             try:  # Clients still work during this checkpoint, and it shortens that of the shutdown.
@@ -142,10 +149,23 @@ class Primary:
             return any(each.lsn > lsn for each in self._queries.positions(successors).positions.values())
 
         self._server.stop(limit_s - (self._clock.now() - began), is_received)
-        # A setting may have changed since the last monitor. A stray gets no mark, with which it would win.
-        danger = state and state.settings.danger_to_commits(self._cluster.others, is_sole_copy=False)
-        if state and danger and self._timelines.is_approved(state.timeline):
+        # A stray would win with a mark, and its WAL files may have the same names as the successor's.
+        if not (state and self._timelines.is_approved(state.timeline)):
+            return
+        # A setting may have changed since the last monitor.
+        if state.settings.danger_to_commits(self._cluster.others, is_sole_copy=False):
             self._cluster.mark_sole_copy()
+        self._candidacy.record_demotion()
+        if goes_on:
+            self._archive_remaining_wal()
+
+    def _archive_remaining_wal(self) -> None:
+        """A failure is only logged, because the server's next start and its monitors try again."""
+        try:
+            self._wal.keep_unarchived()
+            self._wal.archive_in_background()
+        except OSError as error:
+            print(f"cannot archive the remaining WAL files: {error}", file=sys.stderr)
 
     def commits_alone(self) -> bool:
         return self._server.settings().get(CONFIRMERS) == ""

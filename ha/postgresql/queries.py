@@ -75,7 +75,8 @@ HEALTH = """SELECT json_build_object(
     'listen_addresses', current_setting('listen_addresses'),
     'has_free_connection', (SELECT count(*) FROM pg_stat_get_activity(NULL)
             WHERE backend_type = 'client backend' AND pid <> pg_backend_pid())
-        < current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int,
+        < current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int
+            - coalesce(current_setting('reserved_connections', true), '0')::int,
     'is_read_only', (SELECT setting = 'on' AND source = 'configuration file' FROM pg_settings
         WHERE name = 'default_transaction_read_only'),
     'delays_replay', current_setting('recovery_min_apply_delay') <> '0',
@@ -88,12 +89,22 @@ HEALTH = """SELECT json_build_object(
     'slots', ARRAY(SELECT json_build_array(slot_name,
             active OR coalesce((to_jsonb(slot) ->> 'synced')::bool, false), restart_lsn IS NOT NULL)
         FROM pg_get_replication_slots() AS slot WHERE NOT temporary ORDER BY slot_name))"""
-"""The column `synced` exists from PostgreSQL 17 on."""
+"""reserved_connections exists from PostgreSQL 16 on, and the column `synced` from 17 on."""
+HAS_WAL = """SELECT EXISTS (
+    SELECT FROM pg_ls_dir('pg_wal', false, false) AS name, pg_size_bytes(current_setting('wal_segment_size')) AS size
+    WHERE substr(name, 9) = upper(lpad(to_hex({high}), 8, '0') || lpad(to_hex({low} / size), 8, '0')))"""
+RECORD_TIMELINE = rf"""SELECT lpad(upper(to_hex(timeline_id)), 8, '0') < {WRITTEN_TIMELINE} COLLATE "C" AS is_old
+    FROM pg_control_checkpoint() \gset
+\if :is_old
+CHECKPOINT;
+\endif
+"""
 END_CONFLICTS = """pg_terminate_backend(pid) FROM pg_stat_get_activity(NULL)
     WHERE backend_type = 'client backend' AND pid <> pg_backend_pid() AND xact_start IS NOT NULL
     AND EXISTS (SELECT FROM pg_stat_get_activity(NULL) WHERE backend_type = 'startup'
-        AND (wait_event LIKE 'RecoveryConflict%' OR wait_event_type IN ('Lock', 'BufferPin')))"""
-"""Ends the readers while the replay waits for one of them, which max_standby_streaming_delay may allow for ever."""
+        AND (wait_event LIKE 'RecoveryConflict%' OR wait_event_type IN ('Lock', 'BufferPin', 'Buffer')))"""
+"""Ends the readers while the replay waits for one of them, which max_standby_streaming_delay may allow for ever.
+PostgreSQL 19 has renamed BufferPin to Buffer."""
 PROMOTE = f"""SELECT pg_promote(false);
 DO $$ BEGIN WHILE pg_is_in_recovery() LOOP
     PERFORM pg_sleep(0.005), pg_stat_clear_snapshot();
@@ -174,11 +185,18 @@ class Queries:
                     errors[node] = error.text
         return outputs, errors
 
-    def checkpoint(self, timeout_s: float = FOREVER_S, node: str | None = None) -> None:
-        if node is None:
-            self._ask("CHECKPOINT", timeout_s)
-        else:
-            self._server.query("CHECKPOINT", node, timeout_s)
+    def has_wal(self, node: str, lsn: int) -> bool:
+        """Return True if the node's server still has the WAL file with this LSN."""
+        high, low = divmod(lsn, 1 << 32)
+        asked = self._server.psql(HAS_WAL.format(high=high, low=low), node, WITH_SQL)
+        return output_of(asked, ANSWER_TIMEOUT_S).strip() == "t"
+
+    def checkpoint(self, timeout_s: float) -> None:
+        self._ask("CHECKPOINT", timeout_s)
+
+    def record_timeline(self, node: str) -> None:
+        """Make the control file of the node's primary show its timeline. That needs a checkpoint, which removes WAL."""
+        self._server.query(RECORD_TIMELINE, node)
 
     def flushed_lsn(self) -> int:
         return parse_lsn(self._ask("SELECT pg_current_wal_flush_lsn()"))

@@ -4,23 +4,14 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Set
-from pathlib import Path
 
 from ha.lib.errors import Error
+from ha.postgresql.candidacy import Candidacy, new_copy_marker
 from ha.postgresql.cluster import Cluster
-from ha.postgresql.election import (
-    Rating,
-    Score,
-    Survey,
-    can_elect_without,
-    rate_follower,
-    score_as_candidate,
-    score_without_stream,
-)
+from ha.postgresql.election import Rating, Score, Survey, can_elect_without, rate_follower
 from ha.postgresql.health import State
 from ha.postgresql.memory import Memory
-from ha.postgresql.positions import Position, copy_record, has_advanced, primary_of
+from ha.postgresql.positions import Position, copy_record, primary_of
 from ha.postgresql.queries import REPLAYED_START, UNREACHED, Queries
 from ha.postgresql.rewinding import COPY, Rewinder, foreign_data_error, rewind_marker
 from ha.postgresql.server import ANSWER_TIMEOUT_S, STARTING, NoAnswer, NoConnection, Server
@@ -45,18 +36,21 @@ class Recovering(Error):
     """The server has not replayed its own WAL, so its position is not known."""
 
 
-def new_copy_marker(server: Server) -> Path:
-    """Return the file that exists from a copy of the data until the agent sees the server stream."""
-    return server.beside_data("never-streamed")
-
-
 class Replica:
     def __init__(
-        self, server: Server, queries: Queries, wal: Wal, cluster: Cluster, timelines: Timelines, memory: Memory
+        self,
+        server: Server,
+        queries: Queries,
+        wal: Wal,
+        cluster: Cluster,
+        timelines: Timelines,
+        memory: Memory,
+        candidacy: Candidacy,
+        rewinder: Rewinder,
     ) -> None:
         self._server, self._queries, self._wal, self._cluster = server, queries, wal, cluster
         self._timelines, self._memory, self._clock = timelines, memory, server.clock
-        self._rewinder = Rewinder(server, queries, wal, timelines)
+        self._candidacy, self._rewinder = candidacy, rewinder
 
     # Starting --------------------------------------------------------------------------------------------------------
 
@@ -70,6 +64,8 @@ class Replica:
         if server.exists(server.data / "recovery.signal"):
             raise Error("the data has a recovery.signal", "finish the restore by hand, outside the cluster")
         server.stop()  # The sessions of a crashed server may still run.
+        server.put_own_files_back()  # A rewind may have been interrupted in its dry run.
+        self._candidacy.record_data()
         if not server.exists(server.standby_signal):
             self._wal.keep_unarchived()
         names = self._cluster.synchronous_names
@@ -142,19 +138,7 @@ class Replica:
             raise Recovering(f"the server does not count in an election: {cause}")
         return state._replace(has_replayed=True)
 
-    # Copies ----------------------------------------------------------------------------------------------------------
-
-    def has_streamed(self) -> bool:
-        """Return False for a copy that has received no WAL. The primary may fail before a monitor sees it stream."""
-        marker = new_copy_marker(self._server)
-        return not self._server.exists(marker) or has_advanced(self._queries.position(), self._server.read(marker))
-
-    def check_has_streamed(self, sole_copies: Set[str]) -> None:
-        if self._cluster.node not in sole_copies and not self.has_streamed():
-            raise Error(
-                "the server has never streamed since its data was copied, so it is not promoted",
-                f"start the source of the copy, or if that is lost, run: {self._cluster.marking_command}",
-            )
+    # Following -------------------------------------------------------------------------------------------------------
 
     def _record_streaming(self, state: State) -> None:
         """Record that the server receives its timeline from the source that the agent has chosen."""
@@ -163,9 +147,8 @@ class Replica:
         self._timelines.disown_next(state.timeline)
         self._server.remove(new_copy_marker(self._server))
 
-    # Following -------------------------------------------------------------------------------------------------------
-
-    def connect(self, node: str) -> None:
+    def connect(self, node: str, source: Position) -> None:
+        self._candidacy.record_peer(source)
         connection = f"{self._server.connection(node)} application_name={self._cluster.node}"
         self._server.configure(primary_conninfo=connection)
 
@@ -197,7 +180,7 @@ class Replica:
         if own.replayed_lsn < own.lsn:  # A replica connects to its next source only at the end of its replay.
             self._queries.release_replay()
         if own.has_replayed and successor.contains(own) and (successor.is_approved or self._timelines.counts(node)):
-            self.connect(node)
+            self.connect(node, successor)
 
     def follow_promoted(self, node: str) -> None:
         """Follow the server that the cluster has tried to promote, unless one of the two is a stray."""
@@ -217,12 +200,12 @@ class Replica:
 
     def _follow(self, node: str, primary: Position, *, may_rewind: bool) -> None:
         if self.can_follow(node, primary):
-            self.connect(node)
+            self.connect(node, primary)
             return
         own = self._queries.position()
         fork_lsn = primary.end_of(own)
         if fork_lsn is None or own.timeline == primary.timeline:
-            self.set_score(None)
+            self.set_score(Score.NEVER)
             raise foreign_data_error(node)
         self._rewind(node, primary, fork_lsn, may_rewind=may_rewind)
 
@@ -240,10 +223,10 @@ class Replica:
         if fork := self._rewinder.find_fork(node, answers[node]):
             self._rewind(node, answers[node], fork.lsn, may_rewind=may_rewind)
         else:
-            self.connect(node)
+            self.connect(node, answers[node])
 
     def _rewind(self, node: str, primary: Position, fork_lsn: int, *, may_rewind: bool) -> None:
-        self.set_score(None)
+        self.set_score(Score.NEVER)
         if not may_rewind:
             raise NeedsRestart(
                 f"the replica has diverged from the primary on {node}, and needs a restart to be rewound"
@@ -251,13 +234,13 @@ class Replica:
         self._rewinder.rewind(node, fork_lsn)
         if self._timelines.history(self._wal.newest_timeline()) != primary.history:
             raise Error(f"the replica still differs from the primary on {node} after a rewind", COPY)
-        self.connect(node)  # The data becomes consistent only with the primary's latest WAL.
+        self.connect(node, primary)  # The data becomes consistent only with the primary's latest WAL.
         self._launch()
 
     # Scores ----------------------------------------------------------------------------------------------------------
 
-    def set_score(self, score: Score | None) -> None:
-        self._memory.record(SCORE, score is not None and score > 0)
+    def set_score(self, score: Score) -> None:
+        self._memory.record(SCORE, score > 0)
         self._cluster.set_score(score)
 
     def could_be_chosen(self) -> bool:
@@ -268,8 +251,8 @@ class Replica:
         """Follow the primary if one answers, and set the score. `obstacle` is why a failover to here would fail."""
         self._server.configure(synchronous_standby_names=self._cluster.synchronous_names)
         rating = self._rate(may_rewind=may_rewind)
-        if obstacle and not rating.lacks_primary and rating.score not in (None, Score.NEVER):
-            rating = Rating(Score.NO_FAILOVER, f"the replica could not replace a lost primary: {obstacle}")
+        if obstacle and not rating.lacks_primary:
+            rating = Rating(Score.NEVER, f"the replica could not replace a lost primary: {obstacle}")
         self.set_score(rating.score)
         return rating
 
@@ -283,7 +266,7 @@ class Replica:
         if obstacle := state.settings.uncontrolled(SOURCE):
             return Rating(Score.NEVER, f"the replica cannot be promoted: {obstacle}")
         rating = self._find_source(state, may_rewind=may_rewind)  # It may confirm commits even if it is never promoted.
-        if obstacle := state.settings.obstacle_to_promotion():
+        if obstacle := self._candidacy.wrong_setting(state.settings):
             return Rating(Score.NEVER, f"the replica cannot be promoted: {obstacle}")
         return rating
 
@@ -295,12 +278,14 @@ class Replica:
         survey = self._timelines.survey(cluster.others, source=source)
         if cluster.node in survey.strays:
             return Rating(Score.NEVER, str(stray_error()))
+        for node in survey.answers.keys() - {cluster.node}:
+            self._candidacy.record_peer(survey.answers[node])
         # The source of a replica that awaited a promotion may never have become the primary.
         is_following = source and (source not in survey.answers or survey.answers[source].is_primary)
         primary = source if is_following else primary_of(survey.answers)
         if not primary:  # Servers restart during a switchover, so their silence says nothing about the time after it.
             self._server.configure(**{UNREACHED: ""})
-            return self._apply_for_promotion(survey)
+            return self._apply_for_promotion(survey, state)
         refusals = self._queries.refusals(sorted(survey.answers.keys() - {cluster.node}), source)
         errors = survey.errors | refusals
         self._server.configure(**{UNREACHED: " ".join(sorted(errors.keys() - {primary}))})
@@ -313,9 +298,10 @@ class Replica:
             survey.answers[cluster.node] = self._queries.position()
         elif self._is_receiver_stalled(survey.answers[cluster.node], survey.answers.get(primary)):
             remedy = f"run: ha resource restart {cluster.resource} {cluster.node}"
-            return Rating(Score.NO_FAILOVER, f"the replica is connected, but receives no WAL; {remedy}")
+            return Rating(Score.NEVER, f"the replica is connected, but receives no WAL; {remedy}")
         survey, unreceived_bytes = survey._replace(errors=errors), state.unreceived_bytes or 0
-        return rate_follower(cluster.node, primary, survey, cluster.nodes, cluster.sole_copies(), unreceived_bytes)
+        candidate = self._candidacy.describe(survey.answers[cluster.node], state.settings)
+        return rate_follower(candidate, primary, survey, cluster.nodes, cluster.sole_copies(), unreceived_bytes)
 
     def _is_receiver_stalled(self, own: Position, primary: Position | None) -> bool:
         """A frozen WAL receiver still shows that it streams, and that it has received all that it knows of."""
@@ -332,21 +318,16 @@ class Replica:
     def _rate_without_stream(self, primary: str, refusal: str | None) -> Rating:
         self._wal.open_archive(SEGMENTS, RESTORE_LIMIT_S)  # The primary may have removed the WAL that the server lacks.
         cause = refusal or f"see {self._server.log}; {COPY}"
-        reason = f"the replica receives no WAL: it cannot follow {primary}: {cause}"
-        if self._server.phase() == STARTING or not self.has_streamed():
-            return Rating(None, reason)
-        return Rating(score_without_stream(primary, self._cluster.sole_copies()), reason)
+        return Rating(Score.NEVER, f"the replica receives no WAL: it cannot follow {primary}: {cause}")
 
-    def _apply_for_promotion(self, survey: Survey) -> Rating:
+    def _apply_for_promotion(self, survey: Survey, state: State) -> Rating:
         cluster = self._cluster
         try:
-            sole_copies = cluster.sole_copies()
-            has_source = bool(self.source())
-            score = score_as_candidate(cluster.node, survey.answers, cluster.nodes, sole_copies, has_source=has_source)
-            self.check_has_streamed(sole_copies)
+            best = self._candidacy.choose_source(survey.answers, state.settings, cluster.sole_copies())
+            score = Score.MOST_ADVANCED if best == cluster.node else Score.BEHIND
             details = [f"{name}: {text}" for name, text in survey.errors.items()]
         except Error as error:
-            score, details = None, [str(error)]
+            score, details = Score.NEVER, [str(error)]
             if survey.strays:
                 details = [
                     *(f"the server on {name} {STRAY}, and does not count" for name in sorted(survey.strays)),

@@ -3,8 +3,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import sys
 import time
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from ha.lib.errors import Error
@@ -14,6 +16,7 @@ from ha.postgresql.server import Server
 from ha.postgresql.timelines import Timelines
 from ha.postgresql.wal import Wal
 
+KEEP_ALL_WAL = "1000TB"
 COPY = "to replace its data, run on that node: ha-postgresql copy"
 
 
@@ -27,18 +30,24 @@ def timestamp() -> str:
 
 
 def foreign_data_error(node: str) -> Error:
-    return Error(f"the data is not from the history of the primary on {node}", COPY)
+    return Error(
+        f"the data is not from the history of the primary on {node}, and may have writes that the primary lacks",
+        "save those, and only then run on that node: ha-postgresql copy",
+    )
 
 
 class Rewinder:
-    def __init__(self, server: Server, queries: Queries, wal: Wal, timelines: Timelines) -> None:
+    def __init__(
+        self, server: Server, queries: Queries, wal: Wal, timelines: Timelines, time_left_s: Callable[[], float]
+    ) -> None:
+        """`time_left_s` returns the time until the cluster ends the action."""
         self._server, self._queries, self._wal, self._timelines = server, queries, wal, timelines
+        self._time_left_s = time_left_s
 
     def find_fork(self, node: str, primary: Position) -> Switch | None:
         """Return the primary's promotion beyond which the local files have WAL, or None if the server can follow."""
-        control, timeline = self._server.control(), self._wal.newest_timeline()
-        files = Position(control.system, self._timelines.history(timeline), timeline, 0, 0, is_primary=False)
-        if primary.end_of(files) is None:
+        control = self._server.control()
+        if primary.end_of(self._timelines.of_files(self._wal.newest_timeline())) is None:
             raise foreign_data_error(node)
         for fork in possible_forks(primary, control.checkpoint_timeline):
             if (control.checkpoint_timeline, control.checkpoint_lsn) >= (fork.timeline, fork.lsn):
@@ -50,32 +59,70 @@ class Rewinder:
     def rewind(self, node: str, fork_lsn: int) -> None:
         """Stop the diverged server and rewind it. The WAL from the fork on is kept in a folder beside the data."""
         server = self._server
-        self._queries.checkpoint(node=node)  # pg_rewind reads the control file, which only a checkpoint updates.
+        self._queries.record_timeline(node)
+        if not (self._queries.has_wal(node, fork_lsn) or server.configured("restore_command")):
+            raise Error(f"the server is not rewound, because {node} has removed WAL that it would need then", COPY)
         server.stop()
-        rewind = ("pg_rewind", "--target-pgdata", str(server.data), "--source-server", server.connection(node))
-        try:
-            self._write_checkpoint()
-            server.run(*rewind, "--dry-run")
-            kept = server.beside_data(f"diverged-{timestamp()}")
-            self._wal.keep_from(fork_lsn, server.control().segment_bytes, kept)
+        self._wal.end_archiving()  # pg_rewind rewrites files that it may be reading.
+        self._write_checkpoint()
+        command = ("pg_rewind", "--target-pgdata", str(server.data), "--source-server", server.connection(node))
+        with self._own_files_aside():
+            self._check_can_finish(command)
+            kept, segment_bytes = server.beside_data(f"diverged-{timestamp()}"), server.control().segment_bytes
+            self._wal.keep_from(fork_lsn, segment_bytes, kept)
             print(f"rewinding to follow {node}; the WAL that {node} lacks is kept in {kept}", file=sys.stderr)
-            server.write(rewind_marker(server), "")
-            server.run(*rewind)
-        except Error as error:
-            raise Error(error.text, COPY) from error
+            with self._unstartable_until_done(), self._wal.kept_for_replay(fork_lsn, segment_bytes):
+                self._run(*command)
+
+    @contextlib.contextmanager
+    def _own_files_aside(self) -> Iterator[None]:
+        """pg_rewind would replace them by the primary's, and fail halfway at one that is read-only."""
+        try:
+            self._server.set_own_files_aside()
+            yield
+        finally:
+            self._server.put_own_files_back()
+
+    @contextlib.contextmanager
+    def _unstartable_until_done(self) -> Iterator[None]:
+        """An interrupted pg_rewind leaves the data inconsistent, so the marker stays after any failure."""
+        server = self._server
+        server.write(rewind_marker(server), "")
+        yield
         server.write(server.standby_signal, "")
         server.remove(rewind_marker(server))
+
+    def _check_can_finish(self, command: tuple[str, ...]) -> None:
+        """Raise Error if the rewind would fail halfway. Its dry run reads all, but writes nothing."""
+        server = self._server
+        if cause := server.unwritable_disk():
+            raise Error(f"the server is not rewound, because {cause}")
+        if file := server.find_unwritable_file():
+            raise Error(f"the server is not rewound, because postgres cannot write {file}", "change its owner or mode")
+        began = server.clock.now()
+        self._run(*command, "--dry-run")
+        if self._time_left_s() < server.clock.now() - began:
+            raise Error("the server is not rewound, because that would not end in time", "raise the timeout of start")
+
+    def _run(self, *command: str) -> None:
+        try:
+            self._server.run(*command)
+        except Error as error:
+            raise Error(error.text, COPY) from error
 
     def _write_checkpoint(self) -> None:
         """Replay all WAL of the stopped server and end it with a checkpoint, without admitting any client.
 
         pg_rewind takes the timeline and the end of the WAL from the control file. The first checkpoint after a
         promotion takes minutes, and a replica cannot write its own. No other server has the added WAL, so this is only
-        for a server that has diverged already.
+        for a server that has diverged already. The checkpoint must remove no WAL, because pg_rewind reads that back to
+        the last checkpoint before the fork.
         """
         server = self._server
         server.remove(server.standby_signal)
         try:
-            server.run("postgres", "--single", "-D", server.config, "-c", "archive_mode=off", "template1")
+            server.run_single_user(archive_mode="off", wal_keep_size=KEEP_ALL_WAL)
+        except Error as error:
+            raise Error(error.text, COPY) from error
         finally:
             server.write(server.standby_signal, "")

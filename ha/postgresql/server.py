@@ -14,6 +14,7 @@ import subprocess
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Set
 from pathlib import Path
+from typing import TypedDict
 
 from ha.lib import proc, whole_file
 from ha.lib.errors import Error
@@ -22,17 +23,33 @@ from ha.postgresql.control import LIMITS, Control, parse_control
 from ha.postgresql.health import Host
 from ha.postgresql.settings import SAFE_VALUES, forced_settings
 from ha.postgresql.stopping import shut_down
+from ha.postgresql.surroundings import (
+    PERL,
+    READ_FILES,
+    Surroundings,
+    oom_protection,
+    parse_surroundings,
+    without_quoted_line,
+)
 
 OWNER = "postgres"
 ROLE = "ha_replication"
 SOCKETS = "/var/run/postgresql"
 CONFIGURATIONS = Path("/etc/postgresql")
 FIRST_VERSION = 15
+"""Older versions lack the role pg_checkpoint, which a rewind needs."""
 ANSWER_TIMEOUT_S = 10
 """A frozen server must not hold up a failover for the whole timeout of an operation."""
-SESSION_OPTIONS = r"-c statement_timeout=0 -c lock_timeout=0 -c default_transaction_isolation=read\ committed"
-"""They override the defaults that are meant for applications. A replica refuses every serializable query."""
-ENVIRONMENT = {"PATH": "/usr/bin:/bin", "PGOPTIONS": SESSION_OPTIONS}
+TIMEOUTS = {
+    "statement_timeout": 0,
+    "lock_timeout": 0,
+    "idle_in_transaction_session_timeout": 0,
+    "idle_session_timeout": 14,
+    "transaction_timeout": 17,
+}
+"""Each with the first version that has it, because a server refuses a login with an unknown option."""
+POSTGRESQLS_FILES = re.compile(r"PG_VERSION|postmaster\..*|.*\.signal|backup_.*|tablespace_map.*|current_logfiles")
+"""The files at the top of the data's folder that PostgreSQL controls. The others there are the operator's."""
 STARTING = "starting"
 FULL_BYTES = 16 * 1024 * 1024
 """A disk with less free space has no room for another WAL file."""
@@ -47,6 +64,12 @@ def node_names(words: Iterable[str]) -> list[str]:
         if not re.fullmatch(r"\w[\w.-]{0,62}", name, re.ASCII):
             raise Error(f"invalid node name '{name}': expected up to 63 letters, digits, dots and hyphens")
     return names
+
+
+def session_options(version: int) -> str:
+    """Return PGOPTIONS that override the defaults for applications. A replica refuses every serializable query."""
+    options = [f"-c {name}=0" for name, first in TIMEOUTS.items() if version >= first]
+    return " ".join([*options, r"-c default_transaction_isolation=read\ committed"])
 
 
 def has_process(name: str) -> bool:
@@ -72,14 +95,24 @@ class NoAnswer(Error):
     """A program has not ended in time."""
 
 
+class Credentials(TypedDict):
+    """The arguments of subprocess.Popen that start a program as the owner."""
+
+    user: int
+    group: int
+    extra_groups: list[int]
+
+
 class Server:
     def __init__(self, name: str) -> None:
         """`name` is the version and the name that pg_lsclusters shows, as in 15/main."""
-        if not (match := re.fullmatch(r"(\d+)/\w[\w.-]*", name, re.ASCII)) or int(match[1]) < FIRST_VERSION:
-            raise Error(f"invalid PostgreSQL cluster '{name}': expected one like 15/main, of {FIRST_VERSION} or later")
-        self.name, self.config = name, CONFIGURATIONS / name
-        self.programs = Path(f"/usr/lib/postgresql/{match[1]}/bin")
+        if not (match := re.fullmatch(r"(\d+)/\w[\w.-]*", name, re.ASCII)):
+            raise Error(f"invalid PostgreSQL cluster '{name}': expected one like 15/main")
+        self.name, self.config, self.version = name, CONFIGURATIONS / name, int(match[1])
+        self.programs = Path(f"/usr/lib/postgresql/{self.version}/bin")
         self.log = Path(f"/var/log/postgresql/postgresql-{name.replace('/', '-')}.log")
+        if (self.config / "log").is_symlink():  # as `pg_createcluster --logfile` makes it
+            self.log = (self.config / "log").resolve()
         self.password_file = self.config / "heartbeat.pgpass"
         self.role_file = self.config / "conf.d/zz-heartbeat-role.conf"
         """Written last when a node is prepared."""
@@ -98,6 +131,11 @@ class Server:
         """While this file exists, the server runs it in place of its restore_command."""
         self.clock = Clock()
         self._owner = pwd.getpwnam(OWNER)
+
+    def check_version(self) -> None:
+        """Refuse a version that is known not to work. Only the set-up and validate-all may do that."""
+        if self.version < FIRST_VERSION:
+            raise Error(f"PostgreSQL {self.version} is not supported", f"upgrade it to {FIRST_VERSION} or later")
 
     # Files -----------------------------------------------------------------------------------------------------------
 
@@ -158,9 +196,41 @@ class Server:
     def reload(self) -> None:
         self.send(self.pid(), signal.SIGHUP)
 
-    def has_unarchived(self) -> bool:
+    def unarchived_files(self) -> list[Path]:
         with self.as_owner():
-            return any(self.unarchived.glob("*"))
+            return sorted(each for each in self.unarchived.glob("[0-9A-F]" * 8 + "*") if each.suffix != ".new")
+
+    def has_unarchived(self) -> bool:
+        return bool(self.unarchived_files())
+
+    def set_own_files_aside(self) -> None:
+        """Move the operator's files out of the data's folder, such as a key or what ALTER SYSTEM has written."""
+        aside = self.beside_data("own-files")
+        with self.as_owner():
+            aside.mkdir(mode=0o700, exist_ok=True)
+            whole_file.sync_folder(aside.parent)
+            for file in list(self.data.iterdir()):
+                if file.is_file() and not POSTGRESQLS_FILES.fullmatch(file.name):
+                    file.rename(aside / file.name)
+
+    def put_own_files_back(self) -> None:
+        aside = self.beside_data("own-files")
+        with self.as_owner():
+            if not aside.exists():
+                return
+            for file in list(aside.iterdir()):
+                file.rename(self.data / file.name)
+            whole_file.sync_folder(self.data)
+            aside.rmdir()
+
+    def find_unwritable_file(self) -> str:
+        """Return a file or folder of the data that the owner cannot write, or ""."""
+        with self.as_owner():
+            for folder, folders, files in os.walk(self.data, followlinks=True):
+                for path in (os.path.join(folder, name) for name in (*folders, *files)):
+                    if os.path.exists(path) and not os.access(path, os.W_OK, effective_ids=True):
+                        return path
+        return ""
 
     def examine_host(self) -> Host:
         """Return what would keep the server from writing, or from starting again as it is."""
@@ -170,9 +240,10 @@ class Server:
         except Error as error:
             mistake = error.text
         unarchived = str(self.unarchived) if self.has_unarchived() else ""
-        return Host(self._unwritable_disk(), mistake, self._installed_version(), unarchived)
+        return Host(self.unwritable_disk(), mistake, self._installed_version(), unarchived)
 
-    def _unwritable_disk(self) -> str:
+    def unwritable_disk(self) -> str:
+        """Return a sentence about a disk of the data that is read-only or full, or ""."""
         with self.as_owner():
             for folder in (self.data, self.data / "pg_wal", *self.data.glob("pg_tblspc/*")):
                 disk = os.statvfs(folder)
@@ -255,12 +326,47 @@ class Server:
     def launch(self, limits: Mapping[str, int], timeout_s: int) -> None:
         """Start the server with at least these limits. Return when it is ready or has ended, or after the timeout."""
         self.remove(self.pid_file)
-        options = " ".join(f"-c {name}={shlex.quote(value)}" for name, value in self._command_line(limits).items())
+        settings = self._command_line(limits)
+        environment, pg_ctl_options = self.surroundings()
+        # pg_ctl exports its own folder as PGDATA, and the server takes the last one for its configuration.
+        options = shlex.join(["-D", str(self.config), *(f"--{name}={value}" for name, value in settings.items())])
+        arguments = (
+            "start",
+            "-D",
+            self.data,
+            "-l",
+            self.log,
+            *pg_ctl_options,
+            "-o",
+            options,
+            "-w",
+            "-t",
+            str(timeout_s),
+        )
         try:
-            self.run("pg_ctl", "start", "-D", self.config, "-o", options, "-l", self.log, "-t", str(timeout_s))
+            with self._oom_protection():
+                pg_ctl = self._spawn("pg_ctl", *arguments, environment=environment)
+            output_of(pg_ctl, FOREVER_S)
         except Error as error:
             print(error, file=sys.stderr)
             self.clock.wait_until(lambda: self.pid() or not has_process(self.name), ANSWER_TIMEOUT_S)
+
+    _oom_protection = staticmethod(oom_protection)
+
+    def read_surroundings(self) -> Surroundings:
+        """Return what Debian would start the server with. Raise Error if one of its files is invalid."""
+        try:
+            return parse_surroundings(self.run(PERL, "-e", READ_FILES, *self.name.split("/")))
+        except Error as error:
+            raise without_quoted_line(error) from None
+
+    def surroundings(self) -> Surroundings:
+        """Like `read_surroundings`, but only log a mistake, because a failover may need this server."""
+        try:
+            return self.read_surroundings()
+        except Error as error:
+            print(f"ignoring the server's files environment and pg_ctl.conf: {error}", file=sys.stderr)
+            return parse_surroundings("")
 
     def _command_line(self, limits: Mapping[str, int]) -> dict[str, str]:
         asked = {name: self._spawn("postgres", "-C", name, "-D", self.config) for name in (*SAFE_VALUES, *LIMITS)}
@@ -285,17 +391,39 @@ class Server:
 
     # Programs --------------------------------------------------------------------------------------------------------
 
-    def _spawn(self, program: str, *arguments: str | Path, script: str = "") -> subprocess.Popen[str]:
+    def credentials(self) -> Credentials:
+        owner = self._owner
+        return Credentials(user=owner.pw_uid, group=owner.pw_gid, extra_groups=os.getgrouplist(OWNER, owner.pw_gid))
+
+    def _spawn(
+        self, program: str, *arguments: str | Path, script: str = "", environment: Mapping[str, str] | None = None
+    ) -> subprocess.Popen[str]:
+        """Start a program as the owner. The default environment is that for the agent's own clients."""
+        if environment is None:
+            options = session_options(self.version)
+            environment = {"PATH": "/usr/bin:/bin", "HOME": self._owner.pw_dir, "PGOPTIONS": options}
         reader, writer = os.pipe()
         os.write(writer, script.encode())
         os.close(writer)
         with open(reader) as stdin:
             return subprocess.Popen(
-                [self.programs / program, *arguments], stdin=stdin, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-                text=True, errors="replace", cwd="/", env={**ENVIRONMENT, "HOME": self._owner.pw_dir},
-                user=self._owner.pw_uid, group=self._owner.pw_gid,
-                extra_groups=os.getgrouplist(OWNER, self._owner.pw_gid),
-            )  # fmt: skip
+                [self.programs / program, *arguments],
+                stdin=stdin,
+                stdout=subprocess.PIPE,
+                stderr=subprocess.PIPE,
+                text=True,
+                errors="replace",
+                cwd="/",
+                env=environment,
+                **self.credentials(),
+            )
+
+    def run_single_user(self, **settings: str) -> None:
+        """Let the stopped server recover and write a checkpoint, without admitting any client."""
+        options = [f"--{name}={value}" for name, value in settings.items()]
+        environment = self.surroundings().environment  # Its preloaded libraries may need that.
+        single = self._spawn("postgres", "--single", "-D", self.config, *options, "template1", environment=environment)
+        output_of(single, FOREVER_S)
 
     def run(self, program: str, *arguments: str | Path) -> str:
         """Run one of PostgreSQL's programs as the owner, and return its output."""

@@ -19,9 +19,9 @@ from ha.lib import whole_file
 from ha.lib.errors import Error, with_remedy
 from ha.lib.ssh import Login
 from ha.postgresql import inventory, rollback, wal_folder
+from ha.postgresql.candidacy import new_copy_marker
 from ha.postgresql.copying import fetch_data, is_managed, old_folder, own_name, runs_as_primary, swap_data
 from ha.postgresql.examination import AGENT_SETTINGS, AUTO_FILE, Finding, Source, examine_replica, examine_source
-from ha.postgresql.replica import new_copy_marker
 from ha.postgresql.rollback import ACCESS, Before, File
 from ha.postgresql.server import OWNER, ROLE, Server
 from ha.postgresql.settings import INCLUDE
@@ -135,6 +135,7 @@ def _hand_over(server: Server) -> None:
 
 def setup(server: Server, nodes: list[str]) -> None:
     """Make this node's server the source of replicas on the other nodes."""
+    server.check_version()
     own = own_name()
     if own in nodes:
         raise Error(f"{own} is this node, whose data is copied", "name only the other nodes")

@@ -61,6 +61,10 @@ class Timelines:
     def history(self, timeline: int) -> tuple[Switch, ...]:
         return parse_history(self._server.read(self._history_file(timeline)))
 
+    def of_files(self, timeline: int) -> Position:
+        """Return the position of the local files on this timeline, without an LSN. The server need not run."""
+        return Position(self._server.control().system, self.history(timeline), timeline, 0, 0, is_primary=False)
+
     def is_approved(self, timeline: int) -> bool:
         return is_approved(timeline, self.history(timeline), self._server.settings().get(APPROVED_TIMELINE, ""))
 

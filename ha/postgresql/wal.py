@@ -3,20 +3,29 @@
 
 from __future__ import annotations
 
+import contextlib
 import errno
+import fcntl
 import os
 import re
 import shlex
+import shutil
+import signal
+import subprocess
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 
-from ha.lib import whole_file
+from ha.lib import proc, whole_file
 from ha.lib.errors import Error
 from ha.postgresql.control import Control
+from ha.postgresql.positions import parse_lsn
 from ha.postgresql.server import Server
 
 ALL_FILES, SEGMENTS, HISTORIES = "*", "*[0-9A-F]", "*.history"
 """Shell patterns for the names of WAL files."""
+ARCHIVING = "ha.postgresql.archiving"
+SEGMENT_NAME = re.compile(r"[0-9A-F]{24}")
 RESTORE_SCRIPT = """# Heartbeat's agent lets the server call its restore_command while this file exists.
 case $1 in {withheld}) exit 1 ;; {pattern}) ;; *) exit 1 ;; esac
 command=$(printf %s {command} | sed "s|%%|\\x01|g; s|%f|$1|g; s|%p|$2|g; s|%r|$3|g; s|\\x01|%|g")
@@ -90,18 +99,93 @@ class Wal:
             for status in statuses:  # An archive_command may refuse a file that the operator has archived since.
                 status.rename(status.with_suffix(".done"))
 
+    def archive_command(self) -> str:
+        """Return the command with which the server would archive as a primary, or "" if it uses none."""
+        server = self._server
+        if server.configured("archive_mode") == "off" or server.configured("archive_library"):
+            return ""
+        return server.configured("archive_command")
+
+    def archive_in_background(self) -> None:
+        """Start `ha.postgresql.archiving` for the kept files, unless it runs already. It outlasts this action."""
+        if not self._server.has_unarchived():
+            return
+        with self.lock_unarchived() as is_idle:
+            if not is_idle:
+                return
+        command = [sys.executable, "-I", "-m", ARCHIVING, self._server.name]
+        nowhere = subprocess.DEVNULL
+        subprocess.Popen(
+            command, stdin=nowhere, stdout=nowhere, stderr=nowhere, cwd="/", env={}, start_new_session=True
+        )
+
+    def end_archiving(self) -> None:
+        """Kill that program and its command, while the server is stopped."""
+        sessions = set()
+        for pid in proc.pids():
+            with contextlib.suppress(*proc.GONE):
+                if list(proc.Process(pid).arguments()[-3:]) == ["-m", ARCHIVING, self._server.name]:
+                    sessions.add(pid)
+        for pid in self._server.processes(sessions) if sessions else ():
+            self._server.send(pid, signal.SIGKILL)
+
+    def is_intact(self, kept_file: Path, segment_bytes: int) -> bool:
+        """Return False for a kept segment that was changed through its other name, in pg_wal.
+
+        A server that is started by hand reuses its old segments, and an interrupted rewind can leave one incomplete.
+        """
+        if not SEGMENT_NAME.fullmatch(kept_file.name):
+            return True
+        with self._server.as_owner():
+            return kept_file.stat().st_size == segment_bytes and _is_written_since(kept_file, 0, segment_bytes)
+
+    @contextlib.contextmanager
+    def lock_unarchived(self) -> Iterator[bool]:
+        """Yield True with the exclusive right to pass the kept files on, or False if another process has that."""
+        with self._server.as_owner():
+            descriptor = os.open(self._server.unarchived, os.O_RDONLY | os.O_DIRECTORY)
+        try:
+            try:
+                fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except BlockingIOError:
+                is_locked = False
+            else:
+                is_locked = True
+            yield is_locked
+        finally:
+            os.close(descriptor)
+
+    @contextlib.contextmanager
+    def announced(self, kept_file: Path) -> Iterator[None]:
+        """Give a kept file a status as in pg_wal, from which pgBackRest's asynchronous mode takes its work."""
+        status = kept_file.parent / "archive_status" / f"{kept_file.name}.ready"
+        with self._server.as_owner():
+            status.parent.mkdir(mode=0o700, exist_ok=True)
+            status.touch(0o600)
+        try:
+            yield
+        finally:
+            with self._server.as_owner():
+                shutil.rmtree(status.parent)
+
     def return_unarchived(self) -> None:
         """Give the kept files to the archiver of the server, which is the primary again."""
+        if not self._server.has_unarchived():
+            return
+        with self.lock_unarchived() as is_locked:
+            for file in self._server.unarchived_files() if is_locked else ():
+                self._return_file(file)
+
+    def _return_file(self, file: Path) -> None:
         with self._server.as_owner():
-            for file in self._server.unarchived.glob("[0-9A-F]" * 8 + "*"):
-                if not (self._folder / file.name).exists():
-                    _link_or_copy(file, self._folder / file.name)
-                status = self._folder / "archive_status" / file.name
-                Path(f"{status}.ready").touch(0o600)
-                Path(f"{status}.done").unlink(missing_ok=True)
-                whole_file.sync_folder(self._folder)
-                whole_file.sync_folder(status.parent)
-                file.unlink()
+            if not (self._folder / file.name).exists():
+                _link_or_copy(file, self._folder / file.name)
+            status = self._folder / "archive_status" / file.name
+            Path(f"{status}.ready").touch(0o600)
+            Path(f"{status}.done").unlink(missing_ok=True)
+            whole_file.sync_folder(self._folder)
+            whole_file.sync_folder(status.parent)
+            file.unlink()
 
     def _file_of(self, status: Path) -> Path:
         return self._folder / status.stem
@@ -117,6 +201,31 @@ class Wal:
                     whole_file.replace(kept / file.name, file.read_bytes())
             whole_file.sync_folder(kept.parent)
 
+    @contextlib.contextmanager
+    def kept_for_replay(self, fork_lsn: int, segment_bytes: int) -> Iterator[None]:
+        """Put back the segments that pg_rewind deletes meanwhile, although the rewound server must replay them.
+
+        It deletes what the primary no longer has, and the replay begins at the start of the last common checkpoint.
+        Open files keep their content, and need neither room nor a second name on the same file system.
+        """
+        with contextlib.ExitStack() as stack:
+            with self._server.as_owner():
+                segments = {
+                    file: stack.enter_context(file.open("rb"))
+                    for file in self._folder.iterdir()
+                    if SEGMENT_NAME.fullmatch(file.name) and _start_of(file, segment_bytes) + segment_bytes <= fork_lsn
+                }
+            yield
+            label = re.match(r"START WAL LOCATION: (\S+)", self._server.read(self._server.data / "backup_label"))
+            if not label:  # pg_rewind has found nothing to do.
+                return
+            with self._server.as_owner():
+                for file, content in segments.items():
+                    if _start_of(file, segment_bytes) + segment_bytes > parse_lsn(label[1]) and not file.exists():
+                        whole_file.replace(file, content.read())
+                        (self._folder / "archive_status" / f"{file.name}.done").touch(0o600)
+                    content.close()
+
 
 def _link_or_copy(file: Path, copy: Path) -> None:
     """A link takes neither time nor room, but pg_wal may be on another file system."""
@@ -129,11 +238,14 @@ def _link_or_copy(file: Path, copy: Path) -> None:
         whole_file.replace(copy, file.read_bytes())
 
 
+def _start_of(segment: Path, segment_bytes: int) -> int:
+    return (int(segment.name[8:16], 16) << 32) + int(segment.name[16:], 16) * segment_bytes
+
+
 def _is_written_since(file: Path, first_segment: int, segment_bytes: int) -> bool:
     """Return True for a WAL segment from `first_segment` on. A recycled one still has the address of its former use."""
-    if not re.fullmatch(r"[0-9A-F]{24}", file.name):
+    if not SEGMENT_NAME.fullmatch(file.name):
         return False
-    start = (int(file.name[8:16], 16) << 32) + int(file.name[16:], 16) * segment_bytes
     with file.open("rb") as segment:
         page_address = int.from_bytes(os.pread(segment.fileno(), 8, 8), sys.byteorder)
-    return page_address == start >= first_segment * segment_bytes
+    return page_address == _start_of(file, segment_bytes) >= first_segment * segment_bytes

@@ -8,11 +8,11 @@ import re
 
 import pytest
 
-from tests.unit.postgresql.fake.adapters import FAIL, HANG, KILL
+from tests.unit.postgresql.fake.adapters import CRASH_MIDWAY, FAIL, FAIL_MIDWAY, HANG, KILL
 from tests.unit.postgresql.fake.faults import CHANGES, check_recovery, check_that_well_means_safe, end_faults
 from tests.unit.postgresql.fake.manager import running_cluster
 
-OF_STEPS = (FAIL, HANG, KILL)
+OF_STEPS = (FAIL, HANG, KILL, FAIL_MIDWAY, CRASH_MIDWAY)
 FAULTS = (*OF_STEPS, *CHANGES)
 ACTIONS = ("start", "stop", "promote", "demote", "monitor", "pre-promote", "post-promote", "post-start", "post-stop")
 
@@ -22,7 +22,7 @@ def switchover(manager):
 
 
 def crash(manager):
-    """The successor is behind, if there is a third server, and the former primary needs a rewind."""
+    """The successor is behind, if there is a third server, and fetches from the restarted former primary."""
     world = manager.world
     world["n2"].stalled_until = world.now + 1.005 if len(world.hosts) == 3 else 0
     world.pass_time(1)
@@ -32,6 +32,12 @@ def crash(manager):
 
 def power_cut(manager):
     manager.world["n1"].power_off()
+
+
+def rewind(manager):
+    power_cut(manager)
+    manager.settle()
+    manager.world["n1"].is_on = True
 
 
 def switchover_without_login(manager):
@@ -56,7 +62,7 @@ def restart_of_replica(manager):
     manager.banned.clear()
 
 
-STORIES = [(story, size) for story in (switchover, crash, power_cut, restart_of_replica) for size in (3, 2)]
+STORIES = [(story, size) for story in (switchover, crash, power_cut, rewind, restart_of_replica) for size in (3, 2)]
 STORIES += [(switchover_without_login, 3), (power_cut_during_recovery, 3)]
 
 
@@ -112,6 +118,19 @@ def test_the_promises_hold_after_a_fault_at_any_step_of_an_action(action):
         chance = random.Random(action + step)
         fault = chance.choice(chance.choice((OF_STEPS, FAULTS)))
         play(*chance.choice(found), fault, chance.choice((None, None, "n1", "n2", "n3")))
+
+
+@pytest.mark.parametrize("fault", [FAIL_MIDWAY, CRASH_MIDWAY])
+def test_the_promises_hold_if_a_rewind_or_a_promotion_ends_in_the_middle_of_a_step(fault):
+    changing = ("pg_rewind", "postgres --single", "write main.rewinding", "remove main.rewinding", "set own", "put own")
+    found = {
+        number: step
+        for number, (_, step) in steps_of(rewind, 3).items()
+        if step.startswith(changing) or "pg_promote" in step
+    }
+    assert all(any(step.startswith(each) for step in found.values()) for each in changing)
+    for number in found:
+        play(rewind, 3, number, fault, None)
 
 
 @pytest.mark.release  # The gate has the sample above.

@@ -92,7 +92,7 @@ def test_a_replica_without_wal_is_reported_although_run_is_full():
     del host.files["/run/memory"]
     host.is_run_full = host.is_cut = True
     manager.run(60)
-    assert "receives no WAL" in manager.monitors["n3"].reason and not manager.world.scores["n3"]
+    assert "receives no WAL" in manager.monitors["n3"].reason and manager.world.scores["n3"] == Score.NEVER
 
 
 def test_a_monitor_needs_no_cib():
@@ -167,8 +167,29 @@ def test_a_switchover_does_not_wait_for_the_archiver_and_keeps_its_files():
     assert seconds_until_commits(manager) < 6 and not world["n1"].saved_wal and not world["n1"].orphans
     kept = set(world["n1"].kept)
     assert kept and "the archive lacks the WAL files in /data/main.unarchived" in manager.monitors["n1"].reason
-    world["n1"].archiver_hangs, manager.preferred = False, "n1"
-    assert manager.run(10, manager.is_well) and kept <= world.archive.keys()
+    world["n1"].archiver_hangs = False
+    assert manager.run(10, manager.is_well) and kept <= world.archive.keys() and manager.primary == "n2"
+
+
+@pytest.mark.parametrize("end", ["ban", "power cut"])
+def test_the_files_that_a_former_primary_has_left_reach_the_archive(end):
+    manager = running_cluster(has_archive=True)
+    world, old = manager.world, manager.world["n1"]
+    old.archiver_hangs, old.ready["waiting"] = True, world.now
+    if end == "ban":
+        manager.banned.add("n1")
+    else:
+        old.power_off()
+    manager.run(0)
+    old.is_on, old.archiver_hangs = True, False
+    assert manager.run(20, lambda: "waiting" in world.archive) and manager.primary != "n1"
+
+
+def test_a_stop_of_all_servers_leaves_the_unarchived_files_to_postgresql():
+    manager = running_cluster(has_archive=True)
+    manager.world["n1"].archiver_hangs, manager.banned = True, {"n1", "n2", "n3"}
+    manager.run(0)
+    assert manager.world["n1"].ready and not manager.world["n1"].kept
 
 
 def test_a_switchover_waits_until_the_successor_has_the_shutdown_checkpoint():

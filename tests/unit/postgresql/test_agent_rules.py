@@ -7,7 +7,7 @@ import pytest
 
 from ha.postgresql.agent import DEGRADED, FAILED, FAILED_PROMOTED, PROMOTED, SUCCESS
 from ha.postgresql.election import Score
-from tests.unit.postgresql.fake.adapters import FAIL
+from tests.unit.postgresql.fake.adapters import CRASH_MIDWAY, FAIL, FAIL_MIDWAY
 from tests.unit.postgresql.fake.faults import check_recovery, copy, crash_in_a_record, promote_by_hand
 from tests.unit.postgresql.fake.manager import running_cluster
 
@@ -22,6 +22,14 @@ def leave_behind(world, node):
 def promote(manager, node):
     """Order a promotion, whatever the scores are."""
     return manager.act(node, "promote", notify_active_uname=" ".join(manager.running()), notify_promote_uname=node)
+
+
+def remove_wal(manager):
+    """Let the primary write on, and remove all but its latest WAL."""
+    manager.world.pass_time(60)
+    primary = manager.world[manager.primary]
+    primary.kept_records = 3
+    primary.postmaster.write("checkpoint")
 
 
 def rewinds(world):
@@ -97,13 +105,28 @@ def test_a_successor_that_cannot_fetch_them_is_not_promoted():
     assert not manager.world.primaries()
 
 
+def test_a_preferred_server_that_lacks_removed_wal_is_never_promoted():
+    """As Pacemaker does, this manager demotes the primary for a server that has no score yet."""
+    manager = running_cluster(2)
+    manager.banned.add("n1")
+    manager.run(10)
+    remove_wal(manager)
+    manager.banned, manager.preferred = set(), "n1"
+    manager.run(30)
+    assert manager.primary == "n2" and manager.world.commits_go_on() and manager.world.scores["n1"] == Score.NEVER
+    manager.world["n1"].crash()
+    manager.run(30)
+    assert manager.primary == "n2" and manager.world.commits_go_on() and manager.world.scores["n1"] == Score.NEVER
+    assert not [each for each in manager.results if (each.node, each.action) == ("n1", "promote")]
+
+
 def test_one_server_of_three_is_not_promoted_until_a_second_answers():
     manager = running_cluster()
     world = manager.world
     leave_behind(world, "n2")
     world["n1"].power_off()
     world["n3"].is_cut = True
-    manager.run(40)
+    manager.run(60)
     assert not manager.primary and "may be only on n1 and n3" in manager.monitors["n2"].reason
     world["n3"].is_cut = False
     assert manager.run(30, world.commits_go_on)
@@ -210,15 +233,65 @@ def test_half_a_record_is_no_divergence():
     assert manager.world.commits_go_on() and not rewinds(manager.world) and not manager.failures()
 
 
-def test_an_interrupted_rewind_keeps_the_server_from_starting():
+def return_diverged(manager):
+    """Let n1 fail as the primary, and switch it on again. Its next start needs a rewind."""
+    host = manager.world["n1"]
+    host.power_off()
+    manager.run(0)
+    host.is_on = True
+    return host
+
+
+@pytest.mark.parametrize("fault", [FAIL_MIDWAY, CRASH_MIDWAY])
+def test_an_interrupted_rewind_keeps_the_server_from_starting(fault):
     manager = running_cluster()
-    world = manager.world
-    world["n1"].power_off()
-    manager.run(0)
-    world["n1"].is_on = True
-    manager.on_step = lambda host, name: FAIL if name == "remove main.rewinding" else None
-    manager.run(0)
-    assert "an interrupted rewind" in manager.act("n1", "start").reason and not world["n1"].postmaster
+    old = return_diverged(manager)
+    manager.on_step = lambda host, name: fault if name == "pg_rewind --target-pgdata" else None
+    manager.act("n1", "start")
+    old.is_on = True
+    assert old.is_inconsistent and "an interrupted rewind" in manager.act("n1", "start").reason and not old.postmaster
+
+
+def test_the_recovery_before_a_rewind_removes_no_wal():
+    manager = running_cluster()
+    manager.world["n1"].kept_records = 3
+    manager.world.pass_time(60)
+    return_diverged(manager)
+    assert manager.run(10, manager.is_well) and rewinds(manager.world) == ["n1"] and not manager.failures()
+
+
+@pytest.mark.parametrize("fault", [None, CRASH_MIDWAY])
+def test_a_rewound_server_keeps_its_own_settings(fault):
+    manager = running_cluster()
+    for name, host in manager.world.hosts.items():
+        host.alter_system(cluster_name=name)
+    old = return_diverged(manager)
+    manager.on_step = lambda host, name: fault if name.endswith("--dry-run") else None
+    manager.act("n1", "start")
+    old.is_on, manager.on_step = True, None
+    assert manager.run(10, manager.is_well) and old.saved_wal and old.altered == {"cluster_name": "n1"}
+
+
+@pytest.mark.parametrize(
+    ("obstacle", "reason"),
+    [({"unwritable_file": "/data/main/base"}, "cannot write /data/main/base"), ({"rewind_s": 160}, "not end in time")],
+)
+def test_a_rewind_that_cannot_finish_does_not_begin(obstacle, reason):
+    manager = running_cluster()
+    old = return_diverged(manager)
+    vars(old).update(obstacle)
+    result = manager.act("n1", "start")
+    assert reason in result.reason and "ha-postgresql copy" not in result.reason and not old.is_inconsistent
+    old.end_faults()
+    assert manager.run(10, manager.is_well) and old.saved_wal
+
+
+def test_a_server_is_not_rewound_if_it_could_not_follow_afterwards():
+    manager = running_cluster()
+    old = return_diverged(manager)
+    wal = list(old.wal)
+    remove_wal(manager)
+    assert "has removed WAL that it would need" in manager.act("n1", "start").reason and old.wal == wal
 
 
 # 4. A primary commits alone only while it is marked -------------------------------------------------------------------
@@ -252,7 +325,7 @@ def test_the_mark_stays_while_the_replica_lacks_the_earlier_commits():
     manager.world["n2"].stalled_until = math.inf
     manager.banned.clear()
     manager.run(10)
-    assert manager.world.marks == {"n1"} and manager.world.scores["n2"] == Score.NO_FAILOVER
+    assert manager.world.marks == {"n1"} and manager.world.scores["n2"] == Score.NEVER
 
 
 @pytest.mark.parametrize("returning", ["n1", "n2"])
@@ -270,7 +343,7 @@ def test_a_replica_that_cannot_follow_the_marked_primary_promises_no_failover(re
     manager.banned.clear()
     world["n1"].refuses_replication = True
     manager.settle()
-    assert manager.primary == "n1" and world.marks == {"n1"} and world.scores["n2"] == Score.NO_FAILOVER
+    assert manager.primary == "n1" and world.marks == {"n1"} and world.scores["n2"] == Score.NEVER
     assert "cannot follow n1" in manager.monitor("n2").reason
 
 
@@ -285,6 +358,36 @@ def test_no_other_server_is_promoted_without_the_marked_one():
     assert not manager.primary and "n1 has committed without a replica" in promote(manager, "n2").reason
     world["n1"].is_on = True
     assert manager.run(30, world.commits_go_on)
+
+
+@pytest.mark.parametrize("has_answered", [False, True])
+def test_a_stale_server_whose_cib_lacks_the_mark_is_not_promoted(has_answered):
+    manager = running_cluster(2)
+    world = manager.world
+    manager.banned.add("n1")
+    manager.run(30)
+    if has_answered:
+        world["n1"].stalled_until, manager.banned = math.inf, set()
+        manager.run(0)
+    world["n2"].power_off()
+    world.marks.clear()
+    manager.banned, manager.preferred = set(), "n1"
+    manager.run(30)
+    assert not world.primaries() and world.scores["n1"] == Score.NEVER
+    assert promote(manager, "n1").code == FAILED and not world.primaries()
+
+
+@pytest.mark.parametrize("marks", ["", "n1"])
+def test_a_server_whose_data_was_replaced_by_a_new_database_is_not_promoted(marks):
+    manager = running_cluster(2)
+    world = manager.world
+    manager.banned = {"n1", "n2"}
+    manager.run(0)
+    world["n1"].system, world["n1"].refuses_peers, world.marks = "empty", True, set(marks.split())
+    manager.banned, manager.preferred = set(), "n1"
+    manager.run(30)
+    assert not world.primaries() and "another database than before" in promote(manager, "n1").reason
+    assert not any("ha-postgresql copy" in each.reason for each in manager.results if each.node == "n2")
 
 
 # 5. A stray does not count, and is never rewound ----------------------------------------------------------------------

@@ -19,7 +19,7 @@ def run(action, python=sys.executable, **parameters):
 
 @pytest.mark.parametrize(
     ("cluster", "code", "reason"),
-    [("99/absent", 5, "install PostgreSQL"), ("14/main", 2, "invalid"), ("15/../main", 2, "invalid")],
+    [("99/absent", 5, "install PostgreSQL"), ("14/absent", 5, "install PostgreSQL"), ("15/../main", 2, "invalid")],
 )
 def test_without_its_server_the_resource_is_stopped_and_cannot_start(cluster, code, reason):
     started, probed, stopped = (run(each, cluster=cluster, node_list="a b") for each in ("start", "monitor", "stop"))

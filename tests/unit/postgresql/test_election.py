@@ -1,21 +1,23 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The promotion scores."""
+"""The decision about a promotion, and the scores."""
 
 import pytest
 
 from ha.lib.errors import Error
 from ha.postgresql.election import (
     CAUGHT_UP_BYTES,
+    Candidate,
     Rating,
     Score,
     Survey,
     can_elect_without,
     rate_follower,
-    score_as_candidate,
+    source_for_promotion,
 )
 from ha.postgresql.positions import Position, Switch
 
 TWO, THREE = {"a", "b"}, {"a", "b", "c"}
+B = Candidate("b", None, has_streamed=True, system="7001", peer_rank=(1, 100), marking_command="mark b")
 
 
 def at(lsn, **fields):
@@ -26,7 +28,7 @@ def rate(nodes=THREE, marks=(), errors=(), unreceived_bytes=0, **changed):
     """Rate b, which follows a."""
     answers = {"a": at(200, is_primary=True), "b": at(100), "c": at(100)} | changed
     survey = Survey({node: answers[node] for node in nodes - set(errors)}, dict.fromkeys(errors, "refused"), set())
-    return rate_follower("b", "a", survey, nodes, set(marks), unreceived_bytes)
+    return rate_follower(B, "a", survey, nodes, set(marks), unreceived_bytes)
 
 
 @pytest.mark.parametrize("nodes", [TWO, THREE])
@@ -63,28 +65,50 @@ def test_a_primary_that_refuses_new_logins_costs_no_score():
 NEXT_TIMELINE = at(300, timeline=2, history=(Switch(1, 100, ""),))
 
 
+def source(answers, nodes=THREE, marks="", cause="", **facts):
+    return source_for_promotion(B._replace(**facts), answers, nodes, set(marks), lambda node, lsn: cause)
+
+
 @pytest.mark.parametrize(
-    ("own", "other", "score"),
+    ("own", "other", "best"),
     [
-        (at(100), at(100), Score.MOST_ADVANCED),
-        (at(100), at(101), Score.BEHIND),
-        (at(100), NEXT_TIMELINE, Score.BEHIND),
-        (at(150, replayed_lsn=100), NEXT_TIMELINE, Score.BEHIND),
-        (at(150), NEXT_TIMELINE, None),
+        (at(100), at(100), "b"),
+        (at(100), at(101), "c"),
+        (at(100), NEXT_TIMELINE, "c"),
+        (at(150, replayed_lsn=100), NEXT_TIMELINE, "c"),
     ],
 )
-def test_a_candidate_is_rated_by_the_most_advanced_server(own, other, score):
-    assert score_as_candidate("b", {"b": own, "c": other}, THREE, set(), has_source=False) == score
+def test_a_candidate_fetches_from_the_most_advanced_server(own, other, best):
+    assert source({"b": own, "c": other}) == best
 
 
-def test_a_candidate_without_a_peer_needs_a_former_source_or_the_mark():
-    alone = {"b": at(100)}
-    assert score_as_candidate("b", alone, TWO, set(), has_source=True) == Score.MOST_ADVANCED
-    assert score_as_candidate("b", alone, THREE, {"b"}, has_source=False) == Score.MOST_ADVANCED
-    with pytest.raises(Error, match="has not answered since this one has started"):
-        score_as_candidate("b", alone, TWO, set(), has_source=False)
-    with pytest.raises(Error, match="may be only on a and c"):
-        score_as_candidate("b", alone, THREE, set(), has_source=True)
+@pytest.mark.parametrize(
+    ("answers", "facts", "reason"),
+    [
+        ({"b": at(150), "c": NEXT_TIMELINE}, {}, "has diverged from the one on c"),
+        ({"b": at(100), "c": at(101)}, {"cause": "no WAL"}, "cannot fetch the last writes from c: no WAL"),
+        ({"b": at(100, needed_slot="second"), "c": at(101)}, {}, "from c: it lacks the slot second"),
+        ({"b": at(100), "c": at(100)}, {"wrong_setting": Error("fsync is off")}, "fsync is off"),
+        ({"b": at(100), "c": at(100)}, {"has_streamed": False}, "never streamed.*mark b"),
+        ({"b": at(100)}, {}, "may be only on a and c"),
+        ({"b": at(100)}, {"nodes": TWO, "peer_rank": None}, "has not answered since this one has started"),
+        ({"b": at(100), "a": at(9, system="2")}, {"nodes": TWO, "peer_rank": None}, "has not answered since"),
+        ({"b": at(99)}, {"nodes": TWO}, "has not caught up"),
+        ({"b": at(100, system="new")}, {"marks": "b"}, "another database than before"),
+    ],
+)
+def test_a_candidate_is_refused_with_the_reason(answers, facts, reason):
+    with pytest.raises(Error, match=reason):
+        source(answers, **facts)
+
+
+def test_a_candidate_without_a_peer_needs_to_have_caught_up_or_the_mark():
+    assert source({"b": at(100)}, TWO) == "b"
+    assert source({"b": at(100)}, THREE, "b", peer_rank=None, has_streamed=False) == "b"
+
+
+def test_the_most_advanced_candidate_need_not_be_able_to_fetch():
+    assert source({"b": at(101), "c": at(100)}, cause="no WAL") == "b"
 
 
 @pytest.mark.parametrize(

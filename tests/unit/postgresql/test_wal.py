@@ -104,6 +104,33 @@ def test_a_rewind_keeps_the_histories_and_the_written_segments_from_the_fork_on(
     assert names(tmp_path / "kept") == {SECOND, HISTORY}
 
 
+def test_a_rewind_does_not_lose_the_segments_that_the_replay_begins_with(server):
+    for name in (FIRST, SECOND, THIRD):
+        server.add(name)
+    content = (server.wal / SECOND).read_bytes()
+    with Wal(server).kept_for_replay(11 * SEGMENT_BYTES + 40, SEGMENT_BYTES):
+        for name in (FIRST, SECOND, THIRD):
+            (server.wal / name).unlink()
+        (server.data / "backup_label").write_text(f"START WAL LOCATION: 0/A000028 (file {SECOND})\n")
+    assert names(server.wal) == {SECOND, "archive_status"} and server.statuses() == {f"{SECOND}.done"}
+    assert (server.wal / SECOND).read_bytes() == content
+
+
+def test_the_operators_files_come_back_after_a_rewind(server):
+    own, others = ("postgresql.auto.conf", "server.key"), ("PG_VERSION", "standby.signal", "backup_label")
+    for name in (*own, *others):
+        (server.data / name).write_text("own")
+    (server.data / "server.key").chmod(0o400)
+    (server.data / "server.crt").symlink_to(server.data / "PG_VERSION")
+    server.set_own_files_aside()
+    assert names(server.data) == {*others, "pg_wal"} and not server.find_unwritable_file()
+    for name in (*own, "server.crt"):
+        (server.data / name).write_text("the primary's")
+    server.put_own_files_back()
+    assert {(server.data / name).read_text() for name in own} == {"own"} and (server.data / "server.crt").is_symlink()
+    assert not server.beside_data("own-files").exists()
+
+
 def test_the_newest_timeline_is_that_of_the_last_history_file(server):
     assert Wal(server).newest_timeline() == 1
     for name in (HISTORY, "0000001A.history", "0000001B.history.77.new"):

@@ -22,6 +22,8 @@ from tests.unit.postgresql.fake.sql import psql
 CALL_S = 0.01
 """The time that a program takes."""
 FAIL, HANG, KILL = "fail", "hang", "kill"
+FAIL_MIDWAY, CRASH_MIDWAY = "fail midway", "crash midway"
+"""The step does a part of its work, or all if that is atomic. It then reports a failure, or the node loses power."""
 
 
 class Killed(BaseException):
@@ -29,7 +31,7 @@ class Killed(BaseException):
 
 
 class Action(Clock):
-    """One process of the agent, and its clock. `on_step` gets each step's name, and may return FAIL, HANG or KILL."""
+    """One process of the agent, and its clock. `on_step` gets each step's name, and may return its fault."""
 
     def __init__(self, world, host, timeout_s, on_step):
         self.world, self.host, self._on_step = world, host, on_step
@@ -55,12 +57,16 @@ class Action(Clock):
         self.world.tick(max(0, min(seconds, self._deadline - self.world.now)))
         self._check_alive()
 
+    def crash(self):
+        self.host.power_off()
+        raise Killed
+
     def _check_alive(self):
         if self.world.now >= self._deadline - 1e-9 or not self.host.is_on:
             raise Killed
 
     def step(self, name):
-        """Return FAIL or HANG if the call must do that."""
+        """Return the fault that the call must have, if any."""
         self._check_alive()
         if fault := self._on_step and self._on_step(self.host, name):
             self.injected = fault, name
@@ -69,12 +75,23 @@ class Action(Clock):
         self._check_alive()
         return fault
 
-    def call(self, name, error=OSError):
-        """Take a step that has no timeout of its own."""
+    @contextlib.contextmanager
+    def atomic(self, name, error=OSError):
+        """Take a step that has no timeout of its own, and whose effect is the block."""
         if (fault := self.step(name)) == FAIL:
             raise error(f"{name}: injected failure")
         while fault == HANG:
             self.sleep(5)
+        yield
+        if fault == CRASH_MIDWAY:
+            self.crash()
+        if fault == FAIL_MIDWAY:
+            raise error(f"{name}: injected failure")
+
+    def call(self, name, error=OSError):
+        """Take such a step that only reads."""
+        with self.atomic(name, error):
+            return self.host
 
 
 class Call:
@@ -84,7 +101,15 @@ class Call:
         self.args, self.script, self.returncode = [program, *map(str, arguments)], script, None
         self.world, self.host, self._action, self._began = action.world, action.host, action, action.now()
         where = self.args[-1].split()[0] if program == "psql" else self.args[1]
+        where += " --dry-run" if "--dry-run" in self.args else ""
         self._fault = action.step(f"{program} {where} {' '.join(script[:60].split())}".strip())
+
+    def midway(self):
+        """The program has done a part of its work."""
+        if self._fault == CRASH_MIDWAY:
+            self._action.crash()
+        if self._fault == FAIL_MIDWAY:
+            raise Exit(2, f"{self.args[0]}: error: injected failure")
 
     def wait(self, condition, limit_s=math.inf):
         """Wait inside the program, until `limit_s` after its start."""
@@ -107,6 +132,7 @@ class Call:
             if self._fault == FAIL:
                 raise Exit(2, f"{program}: error: injected failure")
             output, self.returncode = (psql if program == "psql" else PROGRAMS[program])(self, *self.args[1:]), 0
+            self.midway()
         except Exit as failure:
             self.returncode, message = failure.args
             return "", message
@@ -131,26 +157,24 @@ class File:
     def with_name(self, name):
         return File(self._action, f"{self._path.rpartition('/')[0]}/{name}")
 
-    def _files(self, verb):
-        self._action.call(f"{verb} {self.name}")
-        return self._action.host.files
-
     def exists(self):
-        return self._path in self._files("find")
+        return self._path in self._action.call(f"find {self.name}").files
 
     def read_text(self):
-        return self._files("read").get(self._path, "")
+        return self._action.call(f"read {self.name}").files.get(self._path, "")
 
     def write_text(self, text):
-        stored, host = self._files("write"), self._action.host
-        if self._path.startswith("/run/") and host.is_run_full and self._path not in stored:
-            raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
-        if self._path.startswith(files.DATA) and host.is_disk_full and text:
-            raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
-        stored[self._path] = text
+        host = self._action.host
+        with self._action.atomic(f"write {self.name}"):
+            if self._path.startswith("/run/") and host.is_run_full and self._path not in host.files:
+                raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+            if self._path.startswith(files.DATA) and host.is_disk_full and text:
+                raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+            host.files[self._path] = text
 
     def unlink(self, missing_ok):
-        self._files("remove").pop(self._path, None)
+        with self._action.atomic(f"remove {self.name}"):
+            self._action.host.files.pop(self._path, None)
 
 
 class FakeServer(Server):
@@ -181,7 +205,21 @@ class FakeServer(Server):
     def has_unarchived(self):
         return bool(self.host.kept)
 
-    def _unwritable_disk(self):
+    def set_own_files_aside(self):
+        with self.clock.atomic("set own files aside"):
+            self.host.set_aside, self.host.altered = self.host.altered, {}
+
+    def put_own_files_back(self):
+        with self.clock.atomic("put own files back"):
+            if self.host.set_aside is not None:
+                self.host.set_aside, self.host.altered = None, self.host.set_aside
+
+    def find_unwritable_file(self):
+        return self.clock.call("examine the files").unwritable_file
+
+    _oom_protection = contextlib.nullcontext
+
+    def unwritable_disk(self):
         return f"the disk of {self.data} is full" if self.host.is_disk_full else ""
 
     def _installed_version(self):
@@ -196,15 +234,15 @@ class FakeServer(Server):
         return self.host.processes()
 
     def send(self, pid, number):
-        self.clock.call(f"send {number.name}")
         host = self.host
-        if host.postmaster and pid == host.postmaster.pid:
-            host.postmaster.receive(number)
-        elif number == signal.SIGKILL:
-            host.orphans.discard(pid)
+        with self.clock.atomic(f"send {number.name}"):
+            if host.postmaster and pid == host.postmaster.pid:
+                host.postmaster.receive(number)
+            elif number == signal.SIGKILL:
+                host.orphans.discard(pid)
 
-    def _spawn(self, program, *arguments, script=""):
-        return Call(self.clock, program, arguments, script)
+    def _spawn(self, program, *arguments, script="", environment=None):
+        return Call(self.clock, program.rpartition("/")[2], arguments, script)
 
 
 class FakeQueries(Queries):
@@ -217,8 +255,12 @@ class FakeWal(Wal):
     """test_wal.py has the tests of the replaced methods."""
 
     def _host(self, step):
-        self._server.clock.call(step)
-        return self._server.host
+        return self._server.clock.call(step)
+
+    @contextlib.contextmanager
+    def _changing(self, step):
+        with self._server.clock.atomic(step):
+            yield self._server.host
 
     def newest_timeline(self):
         return self._host("list pg_wal").newest_timeline()
@@ -227,34 +269,49 @@ class FakeWal(Wal):
         return any(each.timeline == timeline for each in self._host("pg_waldump").wal[lsn // files.RECORD_BYTES :])
 
     def keep_unarchived(self):
-        host = self._host("keep unarchived WAL")
-        host.kept, host.ready = host.kept | host.ready.keys(), {}
+        with self._changing("keep unarchived WAL") as host:
+            host.kept, host.ready = host.kept | host.ready.keys(), {}
+
+    def archive_in_background(self):
+        with self._changing("start archiving") as host:
+            host.is_archiving = bool(host.kept)
+
+    def end_archiving(self):
+        with self._changing("end archiving") as host:
+            host.is_archiving = False
 
     def return_unarchived(self):
-        host = self._host("return unarchived WAL")
-        host.kept, host.ready = set(), host.ready | dict.fromkeys(sorted(host.kept), self._server.clock.now())
+        with self._changing("return unarchived WAL") as host:
+            if not host.is_archiving:
+                host.kept, host.ready = set(), host.ready | dict.fromkeys(sorted(host.kept), self._server.clock.now())
 
     def keep_from(self, lsn, segment_bytes, kept):
-        host = self._host("keep diverged WAL")
-        host.saved_wal += host.wal[lsn // files.RECORD_BYTES :]
+        with self._changing("keep diverged WAL") as host:
+            host.saved_wal += host.wal[lsn // files.RECORD_BYTES :]
+
+    @contextlib.contextmanager
+    def kept_for_replay(self, fork_lsn, segment_bytes):
+        oldest = self._host("open the WAL").oldest
+        yield
+        with self._changing("put WAL back") as host:
+            host.oldest = min(host.oldest, oldest)
 
 
 class FakeCluster(Cluster):
     """`tools` is the action."""
 
-    def _world(self, step):
-        self.tools.call(step, Error)
-        self.tools.sleep(CALL_S)
-        return self.tools.world
-
     def sole_copies(self):
-        return set(self._world("cibadmin").marks)
+        self.tools.call("cibadmin", Error)
+        self.tools.sleep(CALL_S)
+        return set(self.tools.world.marks)
 
     def _attribute(self, node, name, lifetime, *change):
-        world, is_deleted = self._world(f"crm_attribute {name} {change[0]}"), change == ("--delete",)
-        if name.startswith("master-"):
-            world.scores[node] = None if is_deleted else int(change[0].partition("=")[2])
-        elif is_deleted:
-            world.marks.discard(node)
-        else:
-            world.mark(node)
+        world, is_deleted = self.tools.world, change == ("--delete",)
+        with self.tools.atomic(f"crm_attribute {name} {change[0]}", Error):
+            self.tools.sleep(CALL_S)
+            if name.startswith("master-"):
+                world.scores[node] = None if is_deleted else int(change[0].partition("=")[2])
+            elif is_deleted:
+                world.marks.discard(node)
+            else:
+                world.mark(node)

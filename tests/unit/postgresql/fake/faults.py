@@ -66,6 +66,7 @@ CHANGES = {
     "no confirmers": lambda host: host.alter_system(**{CONFIRMERS: ""}),
     "no source": lambda host: host.alter_system(primary_conninfo=""),
     "weak commits": lambda host: host.alter_system(synchronous_commit="off"),
+    "unwritable file": _of_host(unwritable_file=f"{DATA}/base/5/1259"),
     "higher limit": lambda host: host.conf.update(max_connections="200"),
 }
 
@@ -91,7 +92,7 @@ def end_faults(manager):
         if not host.is_on:
             manager.settle()  # The cluster notices the loss of a node before that returns.
         host.end_faults()
-        host.is_on, host.altered = True, {}
+        host.is_on, host.altered, host.set_aside = True, {}, None
         if server := host.postmaster:
             server.is_frozen, server.has_blocking_reader, server.must_reload = False, False, True
             server.busy_until = min(server.busy_until, manager.world.now)
@@ -124,9 +125,7 @@ def check_recovery(manager):
             break
         reasons = {each.node: each.reason for each in manager.results[seen:] if each.reason}
         for node, reason in reasons.items():
-            if "archive them, and then delete them" in reason:
-                world[node].kept.clear()
-            elif "ha-postgresql copy" in reason and manager.primary not in (None, node):
+            if "ha-postgresql copy" in reason and manager.primary not in (None, node):
                 copy(manager, node)
             elif "to go on with only this server's writes" in reason and not (manager.primary or world.marks):
                 world.acknowledged = [each for each in world.acknowledged if world[node].has(*each)]

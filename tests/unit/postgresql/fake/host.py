@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """What a node has apart from its running server: files, WAL, the control file, settings and faults."""
 
+import math
 import re
 from typing import NamedTuple
 
@@ -43,17 +44,25 @@ class Host:
         self.files = {f"{DATA}/PG_VERSION": "15", STANDBY_SIGNAL: "", ROLE_FILE: ""}
         self.conf, self.altered = {}, {}
         """The operator's settings in postgresql.conf, and those of ALTER SYSTEM."""
+        self.set_aside = None
+        """The latter, while a rewind has moved their file."""
         self.slots = set()
         self.orphans = set()
         """The processes that have outlived their postmaster."""
 
         self.wal = [Record(0, 1, "checkpoint")]
         self.system, self.state, self.checkpoint = "7001", "shut down", 0
+        self.oldest, self.kept_records = 0, math.inf
+        """The index of the first record that is still on disk, and how many a checkpoint leaves before itself."""
+        self.is_inconsistent = False
+        """A rewind has not ended."""
         self.limits = dict.fromkeys(LIMITS, 100)
         self.needs_stream = False
         """The server admits no login until it gets later WAL: after a rewind, or with over 64 subtransactions."""
         self.ready, self.kept = {}, set()
         """The WAL files that wait for the archiver, with their times, and those in the folder `unarchived`."""
+        self.is_archiving = False
+        """The agent's program for the latter runs."""
         self.saved_wal = []
         """The records that rewinds have kept."""
         self.end_faults()
@@ -68,6 +77,7 @@ class Host:
         self.refuses_agent = self.refuses_peers = self.has_no_free_connection = self.rejects_queries = False
         self.refuses_replication = False
         """pg_hba.conf admits the peers' queries, but lacks the line for their replication."""
+        self.unwritable_file, self.rewind_s = "", 0
         self.is_disk_full = self.is_run_full = False
         self.has_syntax_error = self.archiver_hangs = self.restore_hangs = False
 
@@ -101,12 +111,18 @@ class Host:
     def has_all_of(self, other):
         return self.has(len(other.wal) - 1, other.wal[-1])
 
+    def record_checkpoint(self, kept_records=None):
+        """Make the last record the checkpoint, which removes older WAL."""
+        self.checkpoint = len(self.wal) - 1
+        self.oldest = max(self.oldest, self.checkpoint - (kept_records or self.kept_records))
+
     def take_data_of(self, source):
         """Replace the data by that of a running server, as pg_basebackup and pg_rewind do."""
         self.files = {path: text for path, text in self.files.items() if not path.startswith(f"{DATA}/")}
         self.files |= {f"{DATA}/PG_VERSION": "15", **source.histories()}
         self.wal, self.checkpoint, self.limits = list(source.wal), source.checkpoint, dict(source.limits)
         self.system, self.state, self.altered = source.system, "in archive recovery", dict(source.altered)
+        self.oldest, self.is_inconsistent = source.oldest, False
 
     @property
     def is_primary(self):
@@ -122,5 +138,5 @@ class Host:
         self.postmaster = None
 
     def power_off(self):
-        self.is_on, self.postmaster, self.orphans = False, None, set()
+        self.is_on, self.postmaster, self.orphans, self.is_archiving = False, None, set(), False
         self.files = {path: text for path, text in self.files.items() if not path.startswith("/run/")}

@@ -15,7 +15,7 @@ from typing import NamedTuple
 from ha.postgresql.agent import DEGRADED, DEGRADED_PROMOTED, FAILED_PROMOTED, PROMOTED, SUCCESS
 from ha.postgresql.election import Score
 from ha.postgresql.settings import CONFIRMERS
-from tests.unit.postgresql.fake.adapters import FAIL, Action
+from tests.unit.postgresql.fake.adapters import FAIL, FAIL_MIDWAY, Action
 from tests.unit.postgresql.fake.world import World
 
 TIMEOUTS_S = {"start": 300, "stop": 60, "promote": 120, "demote": 120, "notify": 40, "monitor": 30}
@@ -193,7 +193,10 @@ def _has_cause_to_fail(world, host):
 
 def _excuses_monitor(injected):
     """A monitor needs its process and the local files, but neither a login nor the CIB."""
-    return bool(injected) and not (injected[0] == FAIL and injected[1].startswith(("psql", "cibadmin", "crm_")))
+    if not injected:
+        return False
+    fault, step = injected
+    return not (fault in (FAIL, FAIL_MIDWAY) and step.startswith(("psql", "cibadmin", "crm_")))
 
 
 def running_cluster(size=3, *, has_archive=False):

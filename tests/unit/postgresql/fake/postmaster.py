@@ -32,6 +32,7 @@ def _limit_in_script(script, file):
 
 class Postmaster:
     def __init__(self, world, host, options):
+        assert not host.is_inconsistent, f"{host.name} starts with the data of an interrupted rewind"
         self.world, self.host, self.options = world, host, options
         self.pid, self.child, self.start_time = world.serial(), world.serial(), f"{world.now:.6f}"
         self.limits = {name: int(options.get(name, host.configured()[name][0])) for name in LIMITS}
@@ -110,7 +111,7 @@ class Postmaster:
         self.host.wal.append(Record(self.world.serial(), timeline or self.timeline, kind, limits))
         self.replayed = len(self.host.wal)
         if kind == "checkpoint":
-            self.host.checkpoint = self.replayed - 1
+            self.host.record_checkpoint()
 
     def resume(self):
         self.is_paused = False
@@ -220,6 +221,8 @@ class Postmaster:
     def _connect(self, source):
         self.has_asked_for_wal = True
         if not (source and source is not self and source.admits_peer(self.host)) or source.host.refuses_replication:
+            return
+        if source.host.oldest > len(self.host.wal):
             return
         slot = self.setting("primary_slot_name")
         if source.host.system == self.host.system and source.timeline >= self.timeline:

@@ -22,6 +22,12 @@ def psql(call, *arguments):
         return _promote(call, server)
     if call.script == "CHECKPOINT":
         return _checkpoint(call, server)
+    if call.script == queries.RECORD_TIMELINE:
+        is_old = server.host.wal[server.host.checkpoint].timeline < server.timeline
+        return _checkpoint(call, server) if is_old else ""
+    if "pg_ls_dir" in call.script:
+        lsn = int(re.search(r"(\d+) / size", call.script)[1])
+        return "t" if server.host.oldest <= lsn // RECORD_BYTES else "f"
     if call.script.startswith("SELECT pg_wal_replay_resume()"):
         return _release_replay(server)
     return ANSWERS[call.script](server)
@@ -135,6 +141,7 @@ def _promote(call, server):
         raise Exit(3, "ERROR:  recovery is not in progress")
     server.has_blocking_reader = False
     server.promote(by_hand=False)
+    call.midway()
     call.wait(lambda: server.is_primary or server.host.postmaster is not server)
     if not server.is_primary:
         raise Exit(2, "psql: error: connection to server was lost")

@@ -38,6 +38,9 @@ class World:
         for host in self.hosts.values():
             if host.postmaster:
                 host.postmaster.tick()
+            if host.is_archiving and not host.archiver_hangs:
+                self.archive |= {name: host.files.get(name, "") for name in host.kept}
+                host.kept, host.is_archiving = set(), False
         for host in self.primaries():
             server = host.postmaster
             if server.waiting:
