@@ -77,7 +77,7 @@ class Written(Message, frozen=True, kw_only=True):
     rc: int = 0
     """An exit code of the tools (`Rc`), such as 78 for a schema violation or 106 for no quorum."""
     reason: str = ""
-    """For a refusal: the element, the line and the rule that was violated."""
+    """For a refusal: the element, the line and the violated rule. For a commit: a line for each omitted change."""
     version: Version | None = None
     xml: str = ""
 

@@ -23,8 +23,11 @@ import msgspec
 from lxml import etree
 from lxml.etree import _Element as Element
 
+from ha.cib.language.parse import parse
+from ha.cib.language.refusal import Refusal
 from ha.cib.language.saved_xml import compression_of
 from ha.cib.model.document import Document
+from ha.cib.model.replication_state import drop_records, keep_records, records_in
 from ha.cib.model.sections import configuration_of
 from ha.client import changes
 from ha.client.editing import failures
@@ -34,7 +37,6 @@ from ha.client.outages.assessing import assess
 from ha.client.plan import failed_starts, handover, model
 from ha.client.plan.current import cib_to_change
 from ha.client.plan.model import Difference, Plan, SecretSource
-from ha.client.plan.sole_copies import doubtful_marks, keep_marks
 from ha.client.secrets import stored as stored_secrets
 from ha.client.secrets.declared import declared_secrets
 from ha.client.secrets.masked_cib import merge_remote
@@ -149,8 +151,8 @@ def merge_form(
             merged = merging.merge(form, cib, catalog)
         merged, skipped = (merged, []) if offline else skip_absent_nodes(merged, nodes)
         nodes = (*nodes, *skipped)
-        of_marks = doubtful_marks(merged.configuration) if is_initial else []
-        of_marks += [] if is_initial or offline else keep_marks(configuration_of(cib), merged.configuration)
+        of_marks = drop_records(merged.configuration) if is_initial else []
+        of_marks += [] if is_initial or offline else keep_records(configuration_of(cib), merged.configuration)
         before, addresses = cib.find("configuration"), node_addresses(root)
         findings = validate(
             merged.configuration,
@@ -205,9 +207,22 @@ def read_initial(root: Root, path: Path, nodes: Sequence[str]) -> Initial:
     if isinstance(content, Plan):
         raise ClientError(Exit.DATA_ERROR, f"{path} is a saved plan: expected a configuration in YAML or XML")
     if isinstance(content, bytes):
-        return Initial(read_stream(io.BytesIO(content), str(path)))
+        return _initial_of_xml(read_stream(io.BytesIO(content), str(path)))
     compiled = _with_secrets(*merge_form(root, content, Document.empty().root, nodes=nodes, is_initial=True))
     return Initial(etree.tostring(compiled.configuration, encoding="utf-8"), compiled.secrets, compiled.warnings)
+
+
+def _initial_of_xml(xml: bytes) -> Initial:
+    """Return saved XML without its state of replication. Other XML keeps its text, and so the numbers of its lines."""
+    try:
+        saved = parse(xml)
+    except Refusal:
+        return Initial(xml)  # the cluster's first CIB is refused with that mistake
+    configuration = configuration_of(saved) if saved.tag == "cib" else saved
+    if not records_in(configuration):
+        return Initial(xml)
+    warnings = drop_records(configuration)
+    return Initial(etree.tostring(saved, encoding="utf-8", pretty_print=True), warnings=tuple(warnings))
 
 
 def plan_form(root: Root, form: Form, *, for_writing: bool = False, nodes: Sequence[str] = ()) -> Proposal:

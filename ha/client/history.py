@@ -18,12 +18,12 @@ from lxml import etree
 from lxml.etree import _Element as Element
 
 from ha.cib.io import history as files
-from ha.cib.language.databases import is_sole_copy_mark
 from ha.cib.language.drbd_bans import DRBD_BAN_PREFIX, drbd_bans_in
 from ha.cib.language.node_names import node_key
 from ha.cib.language.options import ClusterOptions
 from ha.cib.language.parse import parse
 from ha.cib.language.refusal import Refusal
+from ha.cib.model.replication_state import carry_over, keep_records
 from ha.cib.model.version import version_of
 from ha.client import changes
 from ha.client.errors import ClientError
@@ -31,7 +31,6 @@ from ha.client.exit_codes import Exit
 from ha.client.plan.current import cib_to_change
 from ha.client.plan.differences import differences
 from ha.client.plan.model import Difference, Plan
-from ha.client.plan.sole_copies import carry_over
 from ha.client.source.cib_choice import chosen_file
 from ha.client.source.xml_input import read_file
 from ha.config.form.preserved import is_record
@@ -93,7 +92,7 @@ def plan_restore(root: Root, number: str) -> Plan:
     """Plan the return to a stored configuration.
 
     The list of nodes, standby, maintenance, accepted warnings and the options that the cluster itself writes stay as
-    they are now. So do the records of where the latest data is: PostgreSQL's sole copy, and DRBD's bans.
+    they are now. So do the records of where the latest data is: those of databases, and DRBD's bans.
     """
     current = cib_to_change(root)
     earlier = copy.deepcopy(_section(_find(root, current, number), "configuration"))
@@ -103,6 +102,7 @@ def plan_restore(root: Root, number: str) -> Plan:
         options = _section(earlier, "crm_config")
         carry_over(_section(present, "crm_config"), options, "cluster_property_set", _is_kept_option)
         _restore_nodes(_section(present, "nodes"), _section(earlier, "nodes"))
+        keep_records(present, earlier)
         _keep_drbd_bans(cib, earlier)
         cib.replace(present, earlier)
 
@@ -114,7 +114,7 @@ def _is_kept_option(name: str | None) -> bool:
 
 
 def _is_kept_node_attribute(name: str | None) -> bool:
-    return name in _KEPT_NODE_ATTRIBUTES or is_sole_copy_mark(name)
+    return name in _KEPT_NODE_ATTRIBUTES
 
 
 def _keep_drbd_bans(cib: Element, earlier: Element) -> None:

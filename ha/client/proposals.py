@@ -20,6 +20,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ha.cib.language.parse import parse
+from ha.cib.model.replication_state import on_purpose, records_in
 from ha.cib.model.sections import configuration_of
 from ha.client import changes
 from ha.client.editing import fence_guard
@@ -175,6 +176,8 @@ class Proposer:
         plan = changes.plan_edit(self.root, edit, cib=assumed.root if assumes else self.before)
         if assumes and any(step.is_due for step in plan.steps):  # it was made as if the values were set already
             plan = with_due_steps(plan, changes.plan_edit(self.root, lambda _: None, cib=self.before).steps)
+        if records_in(after) != records_in(configuration_of(self.before)):  # a verb has changed the present ones
+            plan = replace(plan, patch=on_purpose(plan.patch))
         if plan.forecast is not None:  # transient values are written one by one, and the cluster acts in between
             is_firm = plan.forecast.is_firm and not transient
             plan = replace(plan, forecast=replace(plan.forecast, is_firm=is_firm, is_binding=False))

@@ -99,7 +99,7 @@ class FakeNode:
     def _write(self, request):
         document = Document.from_bytes(self.cib)
         try:
-            apply_write(document, request, load_schema())
+            apply_write(document, request, load_schema(), is_live=True)
         except Refusal as refusal:
             return Written(request_id=request.request_id, outcome="refused", rc=refusal.rc, reason=str(refusal))
         self.cib = etree.tostring(document.root)

@@ -21,10 +21,10 @@ from ha.admin.kit.shell import Shell
 from ha.admin.node_copy.lending import for_another_node
 from ha.admin.node_copy.model import NodeCopy
 from ha.admin.node_copy.places import HA_CF
+from ha.cib.model.replication_state import drop_records
 from ha.cib.model.sections import configuration_of
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.plan.sole_copies import doubtful_marks
 from ha.client.proposals import Proposal, Proposer, proposes
 from ha.client.source import restore_maintenance
 from ha.root import Root
@@ -37,7 +37,7 @@ class Restore:
         self.warnings: list[str] = []
         if cluster.cib is not None:
             in_maintenance = restore_maintenance.added(lasting_part(cluster.cib), backup_id)
-            self.warnings = doubtful_marks(configuration_of(in_maintenance))
+            self.warnings = drop_records(configuration_of(in_maintenance))
             cluster = replace(cluster, cib=etree.tostring(in_maintenance, encoding="unicode"))
         self._cluster = cluster
         self._parts = {name: NodeBackup(backup_id, name, cluster, _copy_for(name, backup)) for name in cluster.nodes}

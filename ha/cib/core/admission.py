@@ -185,6 +185,7 @@ class Admission:
         if is_read_only and tickets is not None:
             self._replies.refuse_postponed(tickets.concerned(transaction))
         durable = write.durable or (tickets is not None and tickets.sets_a_switch)
+        self._replies.warn_at_commit(requester.request_id, transaction.warnings)
         return AppliedWrite(transaction, changes_configuration, durable)
 
     def _needs_no_quorum(self, forward: Forward, tickets: TicketWrite | None, transaction: Transaction) -> bool:

@@ -73,7 +73,8 @@ class Commits:
             self.report_leading()
         for requester in requesters:
             version = self._replica.requests.get(requester.request_id, self._replica.published.version)
-            written = Written(request_id=requester.request_id, outcome="committed", version=version)
+            warnings = self._replies.take_warnings(requester.request_id)
+            written = Written(request_id=requester.request_id, outcome="committed", version=version, reason=warnings)
             self._replies.answer(requester.node, written)
 
     def _committable_seq(self) -> int:

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 from msgspec import Struct
 
@@ -34,12 +34,15 @@ class Replies:
         """The answers to this ballot's writes that made no entry. A late retry must not be applied to a newer CIB."""
         self._postponed: dict[Requester, set[str]] = {}
         """The writes of tickets that wait for the next ballot, each with its tickets."""
+        self._warnings: dict[str, str] = {}
+        """The warnings for the writes that wait for their commit, by the request's id."""
 
     def reset(self) -> None:
         """Forget all waiting requesters and remembered answers. The requesters retry with the next CIB primary."""
         self._waiting.clear()
         self._answers.clear()
         self._postponed.clear()
+        self._warnings.clear()
 
     def postpone(self, requester: Requester, tickets: set[str]) -> bool:
         """Remember that a write of these tickets waits for the next ballot. Return False if too many do."""
@@ -57,6 +60,17 @@ class Replies:
     def answer_at_commit(self, seq: int, requester: Requester) -> None:
         """Register a requester that is to be answered when entry `seq` is committed."""
         self._waiting.setdefault(seq, []).append(requester)
+
+    def warn_at_commit(self, request_id: str, warnings: Sequence[str]) -> None:
+        """Log the warnings about an applied write, and keep them for its answer."""
+        for text in warnings:
+            self._context.log("warning", text)
+        if warnings:
+            self._warnings[request_id] = "\n".join(warnings)
+
+    def take_warnings(self, request_id: str) -> str:
+        """Remove and return the warnings about a write, as lines."""
+        return self._warnings.pop(request_id, "")
 
     def join_waiting(self, requester: Requester) -> int | None:
         """Let a retry wait with the original request, and return the entry that both wait for.

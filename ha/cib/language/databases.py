@@ -18,8 +18,18 @@ def is_sole_copy_mark(name: str | None) -> bool:
     return name is not None and name.endswith("-sole-copy")
 
 
+def is_replication_attribute(name: str | None) -> bool:
+    """Return True for a node attribute that records how current a server's data is: that mark, or that of pgsql."""
+    return is_sole_copy_mark(name) or (name is not None and name.endswith("-data-status"))
+
+
+def is_replication_option(name: str | None) -> bool:
+    """Return True for the cluster option in which the stock agents redis, mysql and mariadb record their primary."""
+    return name is not None and name.endswith("_REPL_INFO")
+
+
 def sole_copy_marks(configuration: Element) -> set[tuple[str, str]]:
-    """Return the node and the attribute's name of each such mark."""
+    """Return the node and the attribute's name of each mark of a sole copy."""
     return {
         (node.get("uname", ""), pair.get("name", ""))
         for node in configuration.iterfind("nodes/node")

@@ -52,6 +52,8 @@ class Transaction:
         """
         self.before: Version = document.version
         self.sections: dict[str, None] = {}
+        self.warnings: list[str] = []
+        """What the author has asked for, and does not get."""
         self._parts: dict[etree._Element, None] = {}
         self._undo: list[Callable[[], None]] = []
         self._removed: list[str] = []

@@ -18,6 +18,7 @@ from msgspec.structs import replace
 from ha.cib.language.parse import parse_own
 from ha.cib.language.refusal import Rc
 from ha.cib.model.edit import Transaction
+from ha.cib.model.replication_state import ON_PURPOSE
 from ha.cib.model.ticket_writes import may_concern_tickets
 from ha.cib.model.version import COUNTERS, counters
 from ha.cib.msg import Version, Write
@@ -111,4 +112,5 @@ def as_patch(write: Write, transaction: Transaction) -> Write:
         return write
     for result in diff.findall("change[@path='/cib']/change-result"):  # it has have-quorum and dc-uuid as they were
         result.clear()
+    diff.set(ON_PURPOSE, "true")  # the transaction has only those changes of records that were allowed
     return replace(write, operation="patch", scope="", xml=etree.tostring(diff, encoding="unicode"))

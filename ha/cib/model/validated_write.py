@@ -44,7 +44,8 @@ def apply_write(
 
     `write.force` permits references to missing elements. It does not permit a schema violation, a duplicate id, or a
     change that the ACLs deny to `user`. `is_live` marks the CIB of a running cluster, whose node names are kept in
-    lower case and whose tokens are protected. The stamps that `tickets` adds are checked as a part of the write.
+    lower case, and whose tokens and state of replication are protected. The stamps that `tickets` adds are checked as a
+    part of the write.
     """
     before = document.snapshot()
     permissions = Permissions(document.root, user) if acls_apply_to(document.root, user) else None
@@ -64,7 +65,10 @@ def apply_write(
     if tokens is not None:
         refusal = refusal or protect_tokens(transaction, write, user, tokens)
     if is_live and not transaction.is_empty:
+        from ha.cib.model.replication_state import protect_records  # a tool that works on a file does not need it
+
         fold_node_names(transaction)
+        refusal = refusal or protect_records(transaction, write, before)
     refusal = refusal or schema.check_changes(transaction) or guard.new_breach(transaction, before)
     is_validated = document.root.get("validate-with") != "none"
     if refusal is None and is_validated and transaction.touches_configuration and transaction.touches_references:

@@ -265,6 +265,8 @@ def write(cib: CibSource, order: str, xml: str, options: argparse.Namespace) -> 
         force=options.force, user=options.user,
     )  # fmt: skip
     if written.outcome == "committed":
+        for text in written.reason.splitlines():
+            print(f"cibadmin: warning: {printable(text)}", file=sys.stderr)
         return document_result("output", pretty(written.xml)) if written.xml else Result()
     return report_failure(written, order, options)
 

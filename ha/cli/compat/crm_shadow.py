@@ -185,6 +185,8 @@ def commit(options: argparse.Namespace) -> Result:
             written.rc or Exit.ERROR,
             f"the commit of shadow copy '{options.commit}' was {written.outcome}: {written.reason}",
         )
+    for text in written.reason.splitlines():
+        print(f"crm_shadow: warning: {printable(text)}", file=sys.stderr)
     return Result(_how_to_leave(options.commit))
 
 

@@ -65,7 +65,7 @@ def diff(root: Root, old: str, new: str | None, as_json: bool) -> None:
 def restore(root: Root, number: str, yes: bool, mode: Mode) -> None:
     """Return to configuration N of 'ha config history'.
 
-    The list of nodes, standby, maintenance and secrets stay as they are now. So do PostgreSQL's mark of the sole copy
+    The list of nodes, standby, maintenance and secrets stay as they are now. So do the state of a replication
     and the bans of DRBD's fencing.
     """
     make_plan = functools.partial(stored.plan_restore, root, number)

@@ -80,6 +80,8 @@ def plan(
             changed = edits.by_command(cib, command, root, warnings)
         else:
             changed = edits.from_file(xml) if xml is not None else edits.by_editor(cib)
+        if changes.is_live():
+            changed = edits.with_present_records(cib, changed, warnings)
         made = changes.plan_between(cib, changed, int(time.time()), root)
         if command and made.preparation is not None:
             warnings.append(

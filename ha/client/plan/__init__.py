@@ -5,7 +5,6 @@ model           a plan and its file
 current         the CIB from which it starts
 edits           a change made on a copy of the CIB, by a command or an editor
 isolation       runs that command away from the cluster, with `sandbox` and `pcs`
-sole_copies     keeps a database's marks when a saved configuration returns
 patches         the change as a patch
 differences     the change in terms of resources, constraints and options
 planning        puts the writes and their actions together

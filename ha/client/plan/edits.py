@@ -17,8 +17,11 @@ from typing import IO
 from lxml import etree
 
 from ha.cib.language.parse import parse_own
+from ha.cib.model.replication_state import keep_records
+from ha.cib.model.sections import configuration_of
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
+from ha.client.plan.current import parsed_cib
 from ha.client.plan.isolation import may_be_interactive, run_on_copy
 from ha.client.plan.model import PlanError
 from ha.client.source.xml_input import read_file
@@ -99,3 +102,11 @@ def from_file(path: Path) -> bytes:
         return read_file(path)
     except SourceError as error:
         raise PlanError(error.code, str(error)) from error
+
+
+def with_present_records(cib: bytes, changed: bytes, warnings: list[str]) -> bytes:
+    """Return the changed CIB with the state of replication of `cib`, as the cluster would store it."""
+    wanted = parsed_cib(changed)
+    omitted = keep_records(configuration_of(parsed_cib(cib)), configuration_of(wanted))
+    warnings += omitted
+    return etree.tostring(wanted) if omitted else changed

@@ -6,7 +6,7 @@ from __future__ import annotations
 from lxml import etree
 
 from ha.cib.language.acceptances import is_acceptance
-from ha.cib.language.databases import is_sole_copy_mark
+from ha.cib.language.databases import is_replication_attribute, is_replication_option
 from ha.cib.language.drbd_bans import DRBD_BAN_PREFIX
 from ha.cib.language.options import REFRESH_STAMP, ClusterOptions
 
@@ -33,9 +33,9 @@ def is_record(name: str | None) -> bool:
 
 def is_preserved_pair(owner_tag: str, set_tag: str, name: str) -> bool:
     if owner_tag == "crm_config":
-        return name in _OPTIONS or is_record(name)
+        return name in _OPTIONS or is_record(name) or is_replication_option(name)
     if owner_tag == "node" and set_tag == "instance_attributes":
-        return name in _NODE_ATTRIBUTES or name.startswith(_PROMOTION_SCORE_PREFIX) or is_sole_copy_mark(name)
+        return name in _NODE_ATTRIBUTES or name.startswith(_PROMOTION_SCORE_PREFIX) or is_replication_attribute(name)
     return owner_tag in RESOURCE_TAGS and set_tag == "meta_attributes" and name in _META_ATTRIBUTES
 
 

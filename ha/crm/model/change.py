@@ -9,6 +9,7 @@ from collections.abc import Callable, Collection
 from lxml import etree
 from msgspec import Struct
 
+from ha.cib.language.databases import is_replication_option
 from ha.cib.language.parse import parse_own
 from ha.cib.msg import Changed
 from ha.crm.model.status import MAINTENANCE, SHUTDOWN
@@ -16,13 +17,6 @@ from ha.crm.model.status import MAINTENANCE, SHUTDOWN
 _PAIR_ID = re.compile(r"""/nvpair\[@id=(['"])(.*?)\1\]$""")
 _NODE = re.compile(r"/cib/configuration/nodes/node\[@id=")
 _STATE_ID = re.compile(r"""/cib/status/node_state\[@id=(['"])(.*?)\1\]""")
-
-AGENTS_NOTE = "_REPL_INFO"
-"""The suffix of the cluster option in which the MariaDB, MySQL and Redis agents store the promoted node.
-
-They write it during the promotion. Aborting the transition for it would delay the resources that wait for the
-promotion.
-"""
 
 
 class AttributeChange(Struct, frozen=True):
@@ -147,7 +141,8 @@ def _are_notes(path: str, change: etree._Element, affects_scheduling: Callable[[
         return False
     if path.startswith("/cib/configuration/crm_config"):
         names = [pair.get("name", "") for pair in change.iter("nvpair")]
-        return bool(names) and all(name.endswith(AGENTS_NOTE) for name in names)
+        # Agents write it during a promotion, and an abort would delay the resources that wait for that.
+        return bool(names) and all(map(is_replication_option, names))
     if path.startswith("/cib/configuration") and _NODE.match(path) is None:
         return False
     if change.find("change-list/change-attr[@name='name']") is not None:

@@ -10,6 +10,7 @@ from pathlib import Path
 import msgspec
 import pytest
 from click.testing import CliRunner
+from lxml import etree
 
 from ha.admin import command_names
 from ha.admin.backup import addresses, archive, requests, saving, stored_state
@@ -34,6 +35,18 @@ def test_each_node_gets_its_own_files_and_the_newest_configuration(old, new):
     for restored in map(stored_state.current_cib, new.roots.values()):
         assert restored.get("epoch") == "9" and restore_maintenance.backup_id_in(restored)
         assert restored.xpath("status//@id") == ["ha-web-token.a"]
+
+
+def test_the_state_of_a_replication_is_not_restored(old, new):
+    saved = etree.fromstring(cib(epoch=9))
+    node = etree.SubElement(saved.find("configuration/nodes"), "node", id="7", uname="n7")
+    attributes = etree.SubElement(node, "instance_attributes", id="nodes-7")
+    for name in ("db-sole-copy", "rack"):
+        etree.SubElement(attributes, "nvpair", id=name, name=name, value="true")
+    stored_state.store_cib(old.roots["n2"], etree.tostring(saved, encoding="unicode"))
+    new.restore(saving.collect(old.shell))
+    for restored in map(stored_state.current_cib, new.roots.values()):
+        assert restored.xpath("//node[@uname='n7']//@name") == ["rack"]
 
 
 def test_the_command_names_are_switched_on_the_nodes_that_had_them(old, new, tmp_path):

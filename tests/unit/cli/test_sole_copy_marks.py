@@ -76,11 +76,35 @@ def test_an_old_export_keeps_the_marks(live, then, now):
     assert configuration.plan_form(live, form).plan.is_empty
 
 
-def test_a_new_cluster_takes_the_mark_of_its_file_with_a_warning(tmp_path):
-    (file := tmp_path / "old.yaml").write_text(f"nodes: {{n1: {{attributes: {{{MARK}: true}}}}}}")
+@pytest.mark.parametrize(("then", "now"), MOVES)
+def test_a_plan_of_an_old_cib_keeps_the_marks(live, tmp_path, then, now):
+    change(live, then, "old")
+    saved = changes.current_cib(live)
+    change(live, now, "new")
+    saved.attrib.update(changes.current_cib(live).attrib)
+    (tmp_path / "old.xml").write_bytes(etree.tostring(saved))
+    shown = ha(live, "plan", "--cib", str(tmp_path / "old.xml"), "--save", str(tmp_path / "plan"))
+    assert ("is left as it is" in shown) == (then != now)
+    assert MARK not in (tmp_path / "plan").read_text()
+    ha(live, "apply", "--yes", str(tmp_path / "plan"))
+    assert_restored(live, now)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        f"nodes: {{n1: {{attributes: {{{MARK}: true, rack: a}}}}}}",
+        f"""<configuration><nodes><node id="1" uname="n1"><instance_attributes id="a">
+        <nvpair id="m" name="{MARK}" value="true"/><nvpair id="r" name="rack" value="a"/>
+        </instance_attributes></node></nodes></configuration>""",
+    ],
+    ids=["yaml", "xml"],
+)
+def test_a_new_cluster_begins_without_the_mark_of_its_file(tmp_path, text):
+    (file := tmp_path / "old").write_text(text)
     initial = configuration.read_initial(named_root(tmp_path), file, ["n1", "n2"])
-    assert sole_copy_marks(etree.fromstring(initial.xml)) == {("n1", MARK)}
-    assert any(f"--node n1 --name {MARK} --delete" in each for each in initial.warnings)
+    assert etree.fromstring(initial.xml).xpath("nodes//nvpair/@name") == ["rack"]
+    assert any(f"--node n1 --name {MARK} --update true" in each for each in initial.warnings)
 
 
 @pytest.mark.parametrize(("then", "now"), MOVES)
