@@ -15,6 +15,7 @@ process of its own because it reads files that may be on a dead mount, and must 
     ports         listening sockets, and the test for a firewall
     packages      what dpkg or rpm knows
     holdings      what this node has of the things that a service uses
+    databases     the software that PostgreSQL needs, and whom it admits
     node          the clock, memory, interfaces, fstab and the cluster's own files
     keys          the key of all digests
     trees         the digests of the files that must be equal on all nodes

@@ -96,6 +96,10 @@ class Examination:
             facts[each.resource.id] = self._with_places(each, facts[each.resource.id])
         report = Report(facts, controls, mounts=self._file_systems.with_data())
         keys = read_keys(self._root, self._plan.salt)
+        if self._plan.servers:
+            from ha.drill.databases import examine_servers  # most drills meet no database
+
+            report = replace(report, servers=examine_servers(self._plan, keys))
         report = replace(self._with_trees(report, keys), key_id=keys.id if keys else "")
         return replace(self._with_comparisons(report, keys), processor_ms=_processor_ms())
 

@@ -3,7 +3,8 @@
 
 A drill has up to three rounds. In the first, each node reports `Facts`, and the node with the running resource adds
 its `Use`. In the second, that node and the standbys report their `Holdings` of what the `Use` lists. Ports are knocked
-on in the second round, and for comparison in the third.
+on in the second round, and for comparison in the third. PostgreSQL takes two more rounds: its primary reports its
+`ServerFacts`, and then the other nodes do.
 
 Nodes of later releases exchange these records too, so they only gain fields, and these have defaults.
 """
@@ -14,10 +15,11 @@ import re
 from collections.abc import Iterable
 from typing import Literal, TypeAlias
 
-from msgspec import Struct
+from msgspec import Struct, field
 
 from ha.cib.language.preflight import Preflight
 from ha.lrm.msg import Resource
+from ha.postgresql.needs import Access, Lacks, Needs
 
 Program: TypeAlias = Literal["validate-all", "preflight"]
 UNIT_UNREADABLE, OUT_OF_TIME = UNCHECKED_CODES = "drill-unit-unreadable", "drill-out-of-time"
@@ -154,6 +156,28 @@ class Control(Struct, frozen=True, omit_defaults=True):
     """It runs without the node's addresses and services, as well as without the subject's mounts."""
 
 
+class ServerQuestion(Struct, frozen=True, omit_defaults=True):
+    cluster: str
+    """The PostgreSQL cluster, as in 15/main."""
+    needs: Needs | None = None
+    """What the primary needs. It is None for the primary itself."""
+
+
+class ServerFacts(Struct, frozen=True, omit_defaults=True):
+    """What a node has found out about its PostgreSQL server."""
+
+    needs: Needs | None = None
+    """Only the primary reports them."""
+    unread: dict[str, str] = {}
+    """Why each of these databases is missing in `needs`."""
+    lacks: Lacks = field(default_factory=Lacks)
+    preloaded: list[str] = []
+    access: Access = field(default_factory=Access)
+    """With digests in place of the entries. The nodes' own names and addresses do not count."""
+    failure: str = ""
+    """Why the other fields are empty."""
+
+
 class Plan(Struct, frozen=True, omit_defaults=True):
     salt: str
     limit_ms: int
@@ -169,6 +193,8 @@ class Plan(Struct, frozen=True, omit_defaults=True):
     """The names, addresses and interfaces of all nodes, in which their configuration files may differ."""
     knocks: tuple[tuple[str, int], ...] = ()
     """The addresses and TCP ports of other nodes that are to be tested for a firewall."""
+    servers: dict[str, ServerQuestion] = {}
+    """By the name of the resource."""
 
 
 class Outcome(Struct, frozen=True, omit_defaults=True):
@@ -266,6 +292,8 @@ class Report(Struct, frozen=True, omit_defaults=True):
     holdings: dict[str, Holdings] = {}
     answered_knocks: tuple[tuple[str, int], ...] = ()
     """Those of `Plan.knocks` that were accepted or refused."""
+    servers: dict[str, ServerFacts] = {}
+    """For each of `Plan.servers`. Release 0.5.0 sends none."""
 
 
 def is_below(path: str, folders: Iterable[str]) -> bool:

@@ -52,7 +52,9 @@ agent       the OCF actions
 command      the command line
 setup        the set-up of the servers
 examination  what the set-up cannot carry over, as pure functions
-inventory    the facts for that examination
+inventory    the facts for that examination, which the resource drill repeats
+needs        those facts that are compared between nodes
+access_files pg_hba.conf and pg_ident.conf
 rollback     the way back after a failed set-up
 copying      a new copy of the data
 wal_folder   the link for pg_wal in a copy

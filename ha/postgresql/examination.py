@@ -2,18 +2,21 @@
 """What the set-up cannot carry over from an existing database, as pure functions.
 
 The source is the server whose data is copied. A refusal is for a set-up that cannot result in a working cluster.
-Everything else is a warning.
+Everything else is a warning. The resource drill repeats the comparisons of software and of access, with the primary as
+the source.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import takewhile
 from pathlib import PurePath
 from typing import NamedTuple
 
 from msgspec import Struct
 
 from ha.postgresql.health import is_address, listens_everywhere
+from ha.postgresql.needs import Access, Lacks, Needs
 from ha.postgresql.settings import TRUE
 
 AGENT_SETTINGS = ("primary_conninfo", "synchronous_standby_names")
@@ -35,6 +38,10 @@ class Finding(NamedTuple):
     text: str
     remedy: str = ""
     is_refusal: bool = False
+    topic: str = ""
+    """For what the drill repeats: one word that tells it from the other findings about its node."""
+    items: Sequence[str] = ()
+    """What it lists."""
 
 
 class Node(Struct, frozen=True):
@@ -54,6 +61,8 @@ class Node(Struct, frozen=True):
     free_bytes: int
     """The free space beside the data's folder."""
     is_mount_point: bool = False
+    access: Access | None = None
+    """Release 0.5.0 sends and reads only `access_rules`."""
 
 
 class Line(Struct, frozen=True, array_like=True):
@@ -72,6 +81,10 @@ class Database(Struct, frozen=True):
     unlogged_bytes: int = 0
     error: str = ""
     """Why it could not be examined."""
+    libraries: list[str] = []
+    """Those of its functions in C."""
+    collation_locales: list[str] = []
+    """The locales of the collations that it uses."""
 
 
 class Source(Struct, frozen=True):
@@ -91,8 +104,11 @@ class Source(Struct, frozen=True):
 
     @property
     def libraries(self) -> list[str]:
-        names = (name.strip().strip('"') for name in self.node.settings["shared_preload_libraries"].split(","))
-        return [name for name in names if name]
+        return library_names(self.node.settings["shared_preload_libraries"])
+
+    @property
+    def needs(self) -> Needs:
+        return needs_of(self.libraries, self.databases)
 
     @property
     def has_room_for_dump(self) -> bool:
@@ -104,15 +120,27 @@ class Source(Struct, frozen=True):
         return setting in self.lines and PurePath(self.lines[setting].file).name == AUTO_FILE
 
 
-class Lacks(Struct, frozen=True):
-    """What the source needs, and a node does not have."""
+def library_names(setting: str) -> list[str]:
+    names = (name.strip().strip('"') for name in setting.split(","))
+    return [name for name in names if name]
 
-    libraries: list[str] = []
-    extensions: list[str] = []
-    locales: list[str] = []
-    tablespaces: list[str] = []
-    """The folders that are in use, or that the user postgres cannot create."""
-    wal_folder: bool = False
+
+def needs_of(preloaded: list[str], databases: Sequence[Database]) -> Needs:
+    def users(names_in: Callable[[Database], list[str]]) -> dict[str, list[str]]:
+        found: dict[str, list[str]] = {}
+        for database in databases:
+            for name in dict.fromkeys(names_in(database)):
+                found.setdefault(name, []).append(database.name)
+        # The list of a server with thousands of databases must fit into a message. The agent logs in to postgres.
+        return {name: sorted(each, key=lambda x: x != "postgres")[:MOST_NAMES] for name, each in sorted(found.items())}
+
+    return Needs(
+        preloaded,
+        libraries=users(lambda each: each.libraries),
+        extensions=users(lambda each: each.extensions),
+        locales=users(lambda each: each.locales),
+        collation_locales=users(lambda each: each.collation_locales),
+    )
 
 
 def examine_source(source: Source, missing_libraries: list[str], replicas: int) -> list[Finding]:
@@ -127,7 +155,7 @@ def examine_replica(source: Source, node: Node, lacks: Lacks) -> list[Finding]:
     """Return what keeps a node from replacing the source."""
     copied = {name: value for name, value in source.node.settings.items() if source.is_copied(name)}
     settings = node.settings | copied
-    findings = [*_differences(source, node, settings), *_lacking(source, lacks)]
+    findings = [*_differences(source, node, settings), *_lacking(source, node, lacks)]
     if node.is_mount_point:
         text = f"{node.data} is a mount point, so it cannot be renamed"
         findings.append(Finding(text, "use a folder below it", is_refusal=True))
@@ -257,23 +285,79 @@ def _differences(source: Source, node: Node, settings: dict[str, str]) -> Iterat
     if names := [name for name in SHARED_SETTINGS if settings[name] != theirs.settings[name]]:
         text = f"the settings {_names(names)} differ from those on {theirs.name}, and the configuration is not copied"
         yield Finding(text, f"make them equal in {node.config}")
-    if count := len(set(theirs.access_rules) - set(node.access_rules)):
-        text = f"pg_hba.conf lacks {count} of the rules on {theirs.name}, so clients may be refused after a failover"
-        yield Finding(text, "add them here")
+    own, model = (each.access or Access(each.access_rules) for each in (node, theirs))
+    yield from access_differences(theirs.name, node.name, model, own)
 
 
-def _lacking(source: Source, lacks: Lacks) -> Iterator[Finding]:
-    name = source.node.name
-    if lacks.libraries:
-        text = f"the libraries {_names(lacks.libraries)}, which {name} preloads, are not installed here"
-        yield Finding(text, "install them", is_refusal=source.is_copied("shared_preload_libraries"))
-    if lacks.extensions:
-        text = f"the extensions {_names(lacks.extensions)} are not installed here, and would fail after a failover"
-        yield Finding(text, "install them")
+def access_differences(source: str, node: str, theirs: Access, own: Access) -> Iterator[Finding]:
+    """Yield the differences for which a client of the source may be treated otherwise on the node."""
+    consequence = "so a failover may change who can log in"
+    for file, what, wanted, present in (
+        ("pg_hba.conf", "rules", theirs.rules, own.rules),
+        ("pg_ident.conf", "user maps", theirs.user_maps, own.user_maps),
+    ):
+        if lacking := [entry for entry in dict.fromkeys(wanted) if entry not in present]:
+            places = [theirs.places[entry] for entry in lacking if entry in theirs.places]
+            text = f"{file} on {node} lacks {len(lacking)} of the {what} on {source}, {consequence}"
+            where = f" from {_names(places)} on {source}" if places else ""
+            yield Finding(text, f"copy them{where} to {node}, and reload its server", topic=file, items=places)
+    if early := [own.places[rule] for rule in dict.fromkeys(own.rejections) if _hides_a_rule(rule, theirs, own)]:
+        text = f"pg_hba.conf on {node} rejects clients ahead of rules that admit them on {source}, {consequence}"
+        remedy = f"move {_names(early)} on {node} behind those rules, or add the same on {source}"
+        yield Finding(text, remedy, topic="rejections", items=early)
+
+
+def _hides_a_rule(rejection: str, theirs: Access, own: Access) -> bool:
+    """Return True if a node's rejection precedes an admission that it does not precede on the source."""
+    ahead_there = set(takewhile(lambda rule: rule != rejection, theirs.rules)) - set(theirs.rejections)
+    ahead_here = set(takewhile(lambda rule: rule != rejection, own.rules))
+    return not ahead_there.isdisjoint(set(own.rules) - ahead_here)
+
+
+def preload_differences(source: str, node: str, theirs: list[str], own: list[str]) -> Iterator[Finding]:
+    """Yield a finding if the source preloads libraries that the node does not."""
+    loaded = set(map(_library_stem, own))
+    if names := [name for name in theirs if _library_stem(name) not in loaded]:
+        text = f"{source} preloads the libraries {_names(names)}, and {node} does not, so they fail after a failover"
+        remedy = f"give {node} the same shared_preload_libraries and session_preload_libraries, and restart its server"
+        yield Finding(text, remedy, topic="preloading", items=names)
+
+
+def _library_stem(name: str) -> str:
+    return PurePath(name).name.removesuffix(".so")
+
+
+def missing_software(source: str, node: str, needs: Needs, lacks: Lacks) -> Iterator[Finding]:
+    """Yield a finding for each kind of software that the source needs, and the node lacks."""
+    install = f"install their packages on {node}"
+    if names := lacks.libraries:
+        text = f"the libraries {_names(names)}, which {source} preloads, are not installed on {node}"
+        yield Finding(text, install, topic="preloaded", items=names)
+    # An extension's package also has its library.
+    libraries = [name for name in lacks.function_libraries if _library_stem(name) not in lacks.extensions]
+    for topic, names, users in (
+        ("extensions", lacks.extensions, needs.extensions),
+        ("libraries", libraries, needs.libraries),
+    ):
+        if names:
+            databases = _names(dict.fromkeys(database for name in names for database in users.get(name, ())))
+            text = f"the {topic} {_names(names)} are not installed on {node}, so they fail there in the databases"
+            yield Finding(f"{text} {databases}", install, topic=topic, items=names)
     for locale in lacks.locales:
-        users = [each.name for each in source.databases if locale in each.locales]
-        text = f"the locale {locale} does not exist here, so nobody can connect to the databases {_names(users)}"
-        yield Finding(text, "create it with dpkg-reconfigure locales", is_refusal="postgres" in users)
+        if databases_of_locale := needs.locales.get(locale, []):
+            harm = f"nobody can connect there to the databases {_names(databases_of_locale)}"
+        else:
+            harm = f"collations fail there in the databases {_names(needs.collation_locales[locale])}"
+        text = f"the locale {locale} does not exist on {node}, so {harm}"
+        remedy = f"create it on {node} with dpkg-reconfigure locales, and restart a server that runs there"
+        yield Finding(text, remedy, is_refusal="postgres" in databases_of_locale, topic=locale)
+
+
+def _lacking(source: Source, node: Node, lacks: Lacks) -> Iterator[Finding]:
+    name = source.node.name
+    for each in missing_software(name, node.name, source.needs, lacks):
+        prevents_start = each.topic == "preloaded" and source.is_copied("shared_preload_libraries")
+        yield each._replace(is_refusal=each.is_refusal or prevents_start)
     for folder in lacks.tablespaces:
         text = f"the tablespace in {folder} cannot be copied"
         yield Finding(text, "provide that as an empty folder of the user postgres", is_refusal=True)

@@ -7,13 +7,16 @@ import json
 import locale
 import platform
 import shutil
+from collections.abc import Iterable
 from pathlib import Path
 
 import msgspec
 
 from ha.lib.errors import Error
 from ha.postgresql import wal_folder
-from ha.postgresql.examination import SETTINGS, Database, Lacks, Node, Source
+from ha.postgresql.access_files import read_entries
+from ha.postgresql.examination import SETTINGS, Database, Node, Source, library_names
+from ha.postgresql.needs import Access, Lacks, Needs
 from ha.postgresql.server import ROLE, Server
 
 SERVER = """SELECT json_build_object(
@@ -27,20 +30,31 @@ SERVER = """SELECT json_build_object(
         WHERE subsynccommit NOT IN ('on', 'remote_apply') ORDER BY 1),
     'prepared_transactions', ARRAY(SELECT gid FROM pg_prepared_xacts ORDER BY 1))"""
 DATABASES = """SELECT json_agg(json_build_array(datname, ARRAY[datcollate, datctype]) ORDER BY datname)
-FROM pg_database WHERE datallowconn"""
-CONTENTS = """SET client_encoding = 'UTF8';
+FROM pg_database WHERE datallowconn AND datconnlimit <> -2"""
+"""The limit -2 marks a database whose deletion was interrupted."""
+SOFTWARE = """SET client_encoding = 'UTF8'; SET statement_timeout = '10s';
 SELECT json_build_object(
     'extensions', ARRAY(SELECT extname FROM pg_extension ORDER BY 1),
+    'libraries', ARRAY(SELECT DISTINCT probin FROM pg_proc JOIN pg_language ON pg_language.oid = prolang
+        WHERE lanname = 'c' ORDER BY 1),
+    'collation_locales', ARRAY(SELECT DISTINCT unnest(ARRAY[collcollate, collctype]) FROM pg_collation
+        WHERE collprovider = 'c'
+        AND oid IN (SELECT refobjid FROM pg_depend WHERE refclassid = 'pg_collation'::regclass) ORDER BY 1))"""
+"""It locks no table of an application, so the drill can run it on a primary that is in use."""
+UNLOGGED = """SET client_encoding = 'UTF8';
+SELECT json_build_object(
     'unlogged', coalesce(json_agg(format('%I.%I', nspname, relname) ORDER BY nspname, relname), '[]'),
     'unlogged_bytes', coalesce(sum(pg_table_size(pg_class.oid)), 0))
 FROM pg_class JOIN pg_namespace ON pg_namespace.oid = relnamespace
 WHERE relpersistence = 'u' AND relkind IN ('r', 'S')"""
 LOCK_TIMEOUT_S = 30
 """A prepared transaction can hold a lock for ever."""
+CONNECT_TIMEOUT_S = 10
+EXTENSION_PATH_SINCE = 18
 
 
 def describe_node(server: Server, name: str) -> Node:
-    lines = (line.partition("#")[0].split() for line in server.read(server.config / "pg_hba.conf").splitlines())
+    access = read_access(server)
     return Node(
         name=name,
         config=str(server.config),
@@ -49,10 +63,31 @@ def describe_node(server: Server, name: str) -> Node:
         c_library=" ".join([*platform.libc_ver(), platform.machine()]),
         port=server.port,
         settings={setting: server.configured(setting) for setting in SETTINGS},
-        access_rules=[" ".join(words) for words in lines if words and ROLE not in words],
+        access_rules=access.rules,
         free_bytes=shutil.disk_usage(next(each for each in server.data.parents if each.exists())).free,
         is_mount_point=server.data.is_mount(),
+        access=access,
     )
+
+
+def read_access(server: Server) -> Access:
+    """Return whom the server admits after its next reload, which precedes every promotion."""
+    hba_file, ident_file = (Path(server.configured(name)) for name in ("hba_file", "ident_file"))
+    with server.as_owner():
+        rules = [each for each in read_entries(hba_file) if ROLE not in each.words]
+        user_maps = list(read_entries(ident_file)) if ident_file.exists() else []
+    return Access(
+        rules=[each.text for each in rules],
+        user_maps=[each.text for each in user_maps],
+        rejections=[each.text for each in rules if each.words[-1] == "reject"],
+        places={each.text: each.place for each in reversed([*rules, *user_maps])},
+    )
+
+
+def preloaded_libraries(server: Server) -> list[str]:
+    """Return the libraries without which the server does not start, or admits no session."""
+    settings = ("shared_preload_libraries", "session_preload_libraries")
+    return [name for setting in settings for name in library_names(server.configured(setting))]
 
 
 def describe_source(server: Server, name: str) -> Source:
@@ -68,14 +103,22 @@ def describe_source(server: Server, name: str) -> Source:
 
 
 def databases(server: Server) -> list[Database]:
-    found = []
-    for name, locales in json.loads(_query(server, "postgres", DATABASES)):
-        try:
-            contents = json.loads(_query(server, name, CONTENTS))
-        except Error as error:
-            contents = {"error": error.text}
-        found.append(msgspec.convert(contents | {"name": name, "locales": locales}, Database))
-    return found
+    return [each if each.error else _examined(server, each, UNLOGGED) for each in software_of_databases(server)]
+
+
+def software_of_databases(server: Server) -> list[Database]:
+    """Return the databases with the software that they need, and without their unlogged tables."""
+    listed = json.loads(_query(server, "postgres", DATABASES))
+    return [_examined(server, Database(name, locales), SOFTWARE) for name, locales in listed]
+
+
+def _examined(server: Server, database: Database, query: str) -> Database:
+    """Return the database with the fields that the query yields, or with its error."""
+    try:
+        fields = json.loads(_query(server, database.name, query))
+    except Error as error:
+        fields = {"error": error.text}
+    return msgspec.convert(msgspec.structs.asdict(database) | fields, Database)
 
 
 def connection_to(server: Server, database: str) -> str:
@@ -86,31 +129,53 @@ def connection_to(server: Server, database: str) -> str:
 def _query(server: Server, database: str, query: str) -> str:
     """Run a query as the superuser, out of reach of the functions and the search path of the database's owner."""
     prelude = f"SET search_path = ''; SET lock_timeout = '{LOCK_TIMEOUT_S}s'"
-    return server.run("psql", "-XqAtw", "-c", f"{prelude}; {query}", connection_to(server, database))
+    connection = f"{connection_to(server, database)} connect_timeout={CONNECT_TIMEOUT_S}"
+    return server.run("psql", "-XqAtw", "-c", f"{prelude}; {query}", connection)
 
 
 def missing_libraries(server: Server, source: Source) -> list[str]:
-    if not source.libraries:
-        return []
-    own = str(server.programs.with_name("lib"))
+    return _absent_libraries(server, source.libraries)
+
+
+def _absent_libraries(server: Server, names: Iterable[str]) -> list[str]:
+    own = server.run("pg_config", "--pkglibdir").strip()
     folders = server.configured("dynamic_library_path").replace("$libdir", own).split(":")
 
     def exists(name: str) -> bool:
-        file = name.replace("$libdir", own)
-        return any(Path(folder, file + suffix).is_file() for folder in folders for suffix in ("", ".so"))
+        files = [name.replace("$libdir", own)]
+        if _has_extension_path(server):  # It also looks for an extension's library on the path.
+            files.append(name.removeprefix("$libdir/"))
+        paths = (Path(folder, file + suffix) for folder in folders for file in files for suffix in ("", ".so"))
+        return any(each.is_file() for each in paths)
 
-    return [name for name in source.libraries if not exists(name)]
+    return [name for name in names if not exists(name)]
+
+
+def _absent_extensions(server: Server, names: Iterable[str]) -> list[str]:
+    path = server.configured("extension_control_path") if _has_extension_path(server) else ""
+    folders = (path or "$system").replace("$system", server.run("pg_config", "--sharedir").strip()).split(":")
+    return [name for name in names if not any(Path(x, "extension", f"{name}.control").exists() for x in folders)]
+
+
+def _has_extension_path(server: Server) -> bool:
+    return int(server.name.partition("/")[0]) >= EXTENSION_PATH_SINCE
+
+
+def missing_software(server: Server, needs: Needs) -> Lacks:
+    """Return what this node lacks of the needs. Its server need not run."""
+    absent = _absent_libraries(server, [*needs.preloaded, *needs.libraries])
+    return Lacks(
+        libraries=[name for name in needs.preloaded if name in absent],
+        function_libraries=[name for name in needs.libraries if name in absent],
+        extensions=_absent_extensions(server, needs.extensions),
+        locales=[name for name in needs.locales | needs.collation_locales if not _has_locale(name)],
+    )
 
 
 def find_lacks(server: Server, source: Source) -> Lacks:
     """Return what the source needs, and this node does not have."""
-    controls = Path("/usr/share/postgresql", server.name.partition("/")[0], "extension")
-    extensions = {name for each in source.databases for name in each.extensions}
-    locales = {name for each in source.databases for name in each.locales}
-    return Lacks(
-        libraries=missing_libraries(server, source),
-        extensions=sorted(name for name in extensions if not (controls / f"{name}.control").exists()),
-        locales=sorted(name for name in locales if not _has_locale(name)),
+    return msgspec.structs.replace(
+        missing_software(server, source.needs),
         tablespaces=[folder for folder in source.tablespaces if not wal_folder.is_available(server, Path(folder))],
         wal_folder=bool(source.wal_folder) and not wal_folder.choose(server, source.wal_folder),
     )

@@ -17,6 +17,7 @@ standby is compared with the reference in those things alone.
     networks    which addresses two nodes share, and what a predecessor adds        pure
     inquiries   what the nodes are asked about a running service                    pure
     differences how a standby differs in what that service uses                     pure
+    databases   how the nodes of PostgreSQL differ from its primary                 pure
     versions    the order of packages' versions                                     pure
     nodes       how the nodes differ in their clocks and in the cluster's files     pure
     wording     the phrases that findings share                                     pure

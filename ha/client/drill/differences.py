@@ -47,6 +47,7 @@ class Standby:
         self._here, self._there = reports[node].node or NodeFacts(), reports[reference].node or NodeFacts()
         self._has_one_key = reports[node].key_id == reports[reference].key_id != ""
         self._listed = here.preflight.same
+        self._is_database = bool(task.servers)
         self.is_comparable = here.parameters == there.parameters
         is_installed = not (self._facts.missing or self._facts.unit_state)
         # A node of release 0.4.0 cannot answer, which the comparison of the nodes reports.
@@ -217,6 +218,8 @@ class Standby:
     def _how_it_differs(self, path: str, here: Holdings, there: Holdings) -> str:
         own, theirs = here.files.get(path), there.files.get(path)
         if is_below(path, self._listed):  # the preflight compares it
+            return ""
+        if self._is_database and path.endswith(("/pg_hba.conf", "/pg_ident.conf")):  # `databases` compares their rules
             return ""
         if own is None:
             return "" if theirs is None or path in self.use.inputs or self._is_reported(path) else "is missing"

@@ -39,7 +39,7 @@ def holdings_plans(standbys: Sequence[Standby], reports: Mapping[str, Report], e
         uses[each.node][each.key] = each.use
         uses[each.reference][each.key] = replace(each.use, listeners=())
         knocks[each.reference].update(dict.fromkeys(here for here, _ in each.doors))
-    words = tuple(dict.fromkeys(_node_words(reports)))[:MAX_NODE_WORDS]
+    words = node_words(reports)
     return {
         node: replace(empty, uses=each, node_words=words, knocks=tuple(knocks[node])) for node, each in uses.items()
     }
@@ -52,6 +52,11 @@ def firewall_plans(standbys: Sequence[Standby], answers: Mapping[str, Report], e
         for _, there in each.silent_doors(answers):
             knocks[each.node][there] = None
     return {node: replace(empty, knocks=tuple(each)) for node, each in knocks.items()}
+
+
+def node_words(reports: Mapping[str, Report]) -> tuple[str, ...]:
+    """Return the names, addresses and interfaces of the nodes, in which their configuration files may differ."""
+    return tuple(dict.fromkeys(_node_words(reports)))[:MAX_NODE_WORDS]
 
 
 def _node_words(reports: Mapping[str, Report]) -> Iterator[str]:

@@ -12,7 +12,7 @@ from typing import TypeVar
 import msgspec
 from msgspec.structs import replace
 
-from ha.client.drill import recording
+from ha.client.drill import databases, recording
 from ha.client.drill.asking import Gap, run_jobs, unfit_nodes
 from ha.client.drill.differences import Standby
 from ha.client.drill.inquiries import firewall_plans, holdings_plans, standbys_of
@@ -124,6 +124,8 @@ class Run:
         self.postponed += [name for (name, _), each in comparisons.items() if each.is_postponed]
         controls = self._run_controls(comparisons)
         differences = self._compare_uses(standbys_of(tasks, reports, comparisons), reports)
+        for key, found in self._compare_servers(databases.database_tasks(tasks, reports), reports):
+            differences[key] += found
         for task in tasks:
             for node, site in task.sites.items():
                 if node in reports:
@@ -172,6 +174,18 @@ class Run:
             for each in batch:
                 found[each.name, each.node] += each.differences(answers, controls, self._circumstances)
         return found
+
+    def _compare_servers(
+        self, tasks: list[Task], reports: dict[str, Report]
+    ) -> Iterator[tuple[tuple[str, str], list[Finding]]]:
+        """Yield what each node of a database lacks of the things that its primary has, by the resource and node."""
+        primaries = self._ask(databases.primary_plans(tasks, reports, self._empty_plan()))
+        replicas = self._ask(databases.replica_plans(tasks, reports, primaries, self._empty_plan()))
+        for task in tasks:
+            model = primaries.get(task.primary)
+            for node in task.servers:
+                own = model if node == task.primary else replicas.get(node)
+                yield (task.name, node), list(databases.server_findings(task, node, model, own))
 
     def _empty_plan(self) -> Plan:
         """Return a plan whose programs get a third of the remaining time, which leaves enough for the controls."""

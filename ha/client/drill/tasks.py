@@ -8,6 +8,7 @@ from collections.abc import Collection, Iterator
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ha.cib.language.databases import POSTGRESQL
 from ha.cib.language.preflight import Preflight, PreflightError, read_preflight
 from ha.client.drill.model import Circumstances
 from ha.client.drill.supplies import (
@@ -59,12 +60,16 @@ class Task(Struct, frozen=True):
     validates_a_device: bool = False
     preflight_mistake: str = ""
     validates_an_interface: bool = False
+    servers: dict[str, str] = {}
+    """For PostgreSQL: the parameter `cluster` of each site that has a server."""
+    primary: str = ""
+    """The promoted one of `servers`."""
 
     @property
     def digest(self) -> str:
         """Changes whenever the resource must be drilled again."""
         sites = [(node, x.is_running, x.supplies.creators, x.supplies.mounts) for node, x in self.sites.items()]
-        return short_digest(self.definition, sites)
+        return short_digest(self.definition, sites, *filter(None, [self.primary]))
 
 
 def tasks_of(cluster: Cluster, name: str | None = None) -> list[Task]:
@@ -124,6 +129,8 @@ def _task(instances: list[Resource], before: list[list[Resource]], nodes: list[N
     for node in asked:
         site = _site(part, before, preflight, node, is_running=node in roles)
         sites[node.name] = replace(site, matters_at_boot=matters_at_boot(part, node.name, names))
+    servers = _servers(sites)
+    promoted = (node.name for node, role in roles.items() if role is Role.PROMOTED)
     return Task(
         name,
         definition_of(part),
@@ -133,7 +140,20 @@ def _task(instances: list[Resource], before: list[list[Resource]], nodes: list[N
         validates_a_device=validates_a_device(part),
         preflight_mistake=mistake,
         validates_an_interface=validates_an_interface(part),
+        servers=servers,
+        primary=next((node for node in promoted if node in servers), ""),
     )
+
+
+def _servers(sites: dict[str, Site]) -> dict[str, str]:
+    """Return the PostgreSQL cluster of each node on which our agent runs a server."""
+    found = {}
+    for node, site in sites.items():
+        agent, values = site.subject.resource, site.subject.parameters
+        is_ours = (agent.agent_type, agent.agent_class, agent.provider) == POSTGRESQL
+        if is_ours and node in values.get("node_list", "").split():
+            found[node] = values.get("cluster", "")
+    return found
 
 
 def _with_reference(sites: dict[str, Site], before: list[list[Resource]]) -> dict[str, Site]:

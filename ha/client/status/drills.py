@@ -42,7 +42,8 @@ INCOMPLETE = "drill-incomplete"
 EXCUSED = "drill-excused"
 """For a test that cannot tell on this standby. No repair ends that, so it is not repeated, and readiness ignores it."""
 IN_ROLL = "drill-in-roll"
-UNCHECKED_CODES = NEEDS_UPGRADE, UNANSWERED, INCOMPLETE, EXCUSED, IN_ROLL
+NO_PRIMARY = "drill-no-primary"
+UNCHECKED_CODES = NEEDS_UPGRADE, UNANSWERED, INCOMPLETE, EXCUSED, IN_ROLL, NO_PRIMARY
 MISSING_AGENT = "agent"
 MIN_INTERVAL_S = 10
 GRACE_S = 1_800
@@ -211,6 +212,11 @@ def _still_holds(found: Found, instances: list[Resource], node: Node | None) -> 
         return False
     is_running = any(node in each.active and not (each.failed or each.pending_action == "start") for each in instances)
     if is_running and not found.was_running and found.coded.code in _ENDED_BY_A_START | _NEED_A_STANDBY:
+        return False
+    primaries = [place for each in instances if each.orig_role is Role.PROMOTED for place in each.active]
+    if found.coded.code == "replica-differs" and node in primaries:
+        return False  # that node is the reference now
+    if found.coded.code == NO_PRIMARY and any(map(_is_drilled, primaries)):
         return False
     return definition_of(instances[0]) == found.definition
 

@@ -102,6 +102,7 @@ const TABLE = [
   [["unit-unusable", "program-missing", "file-missing", "validation-failed", "preflight-failed", "files-differ"], [drill]],
   [["agent", "enabled-at-boot", "mounted-at-boot", "port-taken", "port-blocked", "memory-too-small"], [drill]],
   [["account-differs", "package-differs", "configuration-differs", "certificate-expired"], [drill]],
+  [["database-lacks", "replica-differs"], [drill]],
   [["no-failover", "promotion-unknown"], [explain, showNodes]],
   [["failover-suspended"], [endStandby, endMaintenance, ifSubject("maintenance-mode", endClusterMaintenance), clear, explain]],
   [["failover-needs-node", "link-down", "long-silence", "node-joining", "node-stopped"], [showNodes]],

@@ -7,7 +7,8 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from ha.postgresql.examination import Database, Finding, Lacks, Line, Node, Source, examine_replica, examine_source
+from ha.postgresql.examination import Database, Finding, Line, Node, Source, examine_replica, examine_source
+from ha.postgresql.needs import Lacks
 from ha.postgresql.setup import without_agent_settings
 
 CONFIG, DATA = "/etc/postgresql/15/main", "/var/lib/postgresql/15/main"
