@@ -130,7 +130,7 @@ def on_purpose(patch: str) -> str:
 def protect_records(transaction: Transaction, write: Write, before: Snapshot) -> Refusal | None:
     """Take back what an applied write has done to the records as a side effect, and add the warnings.
 
-    Return a refusal for a patch that has no other effect. pcs sets an attribute that way, and shows no warning.
+    Return a refusal for a patch that has no other effect. pcs and crmsh send patches, and hide warnings.
     """
     if transaction.sections.keys().isdisjoint((*_SECTIONS, "configuration")):
         return None
