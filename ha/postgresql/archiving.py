@@ -34,7 +34,8 @@ def archive_kept_files(server: Server, limit_s: float = FILE_LIMIT_S) -> None:
     wal = Wal(server)
     if not (template := wal.archive_command()):
         return
-    environment, segment_bytes, failures = server.surroundings().environment, server.control().segment_bytes, 0
+    environment = server.surroundings().environment | {"PGDATA": str(server.data)}  # pg_ctl adds that for the server.
+    segment_bytes, failures = server.control().segment_bytes, 0
     with wal.lock_unarchived() as is_locked:
         if not is_locked:
             return

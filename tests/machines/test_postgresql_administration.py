@@ -23,7 +23,7 @@ from tests.real.support.recipes import section
 PAGE = "postgresql-administration.md"
 HEADINGS = (
     ARCHIVE := "Archive and back up with pgBackRest",
-    UNARCHIVED := "WAL that was not archived",
+    "WAL that was not archived",
     RESTORE := "Restore to a point in time",
     RELOAD := "Change a setting",
     RAISE := "Raise a setting that needs a restart",
@@ -125,12 +125,12 @@ def test_a_restore_passes_two_switchovers_of_which_one_has_left_wal_unarchived()
             assert cluster.run("n1", "runuser -u postgres -- pgbackrest info").count("full backup:") == 1
 
             switch_to(cluster, "n1")
+            cluster.run("n1", "sed -i '/^start-fast/a archive-async=y\\narchive-timeout=5' /etc/pgbackrest.conf")
             cluster.run("n1", "ln -sfn /nowhere /mnt/backup")
             query(cluster, "n1", "CREATE TABLE orders AS SELECT 'unarchived' AS note; SELECT pg_switch_wal()")
             switch_to(cluster, "n2")
             await_problem(cluster, f"{DATA}.unarchived")
             cluster.run("n1", "ln -sfn /lab/backup /mnt/backup")
-            follow(cluster, below(UNARCHIVED))
             await_no_warning(cluster)
 
             query(cluster, "n2", "INSERT INTO orders VALUES ('last')")

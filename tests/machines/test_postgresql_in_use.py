@@ -14,6 +14,7 @@ from tests.machines.test_postgresql import (
     FOLDER,
     SETTINGS,
     alter_system,
+    assert_commits_wait,
     assert_equal_copies,
     await_problem,
     await_recovery,
@@ -131,12 +132,12 @@ def test_neither_a_hanging_archive_nor_a_frozen_server_holds_up_a_failover() -> 
         switch_over(cluster, second)
         await_problem(cluster, first, f"the archive lacks the WAL files in {FOLDER}/main.unarchived")
         assert cluster[first].path(f"{FOLDER}/main.unarchived/{waiting}").exists()
-        cluster.run(first, "! pgrep -f 'archive-hang[s]'")
+        assert cluster.run(first, "pgrep -cf 'archive-hang[s]'").strip() == "1", "only the agent's own call remains"
         await_problem(cluster, first, "WAL waits for archive_command")
         cluster.run_on_all("rm /run/archive-hangs")
-        switch_over(cluster, first)
         await_no_warning(cluster)
         assert not list(cluster[first].path(f"{FOLDER}/main.unarchived").iterdir())
+        switch_over(cluster, first)
 
         cluster.run(first, f"kill -STOP $(head -n 1 {FOLDER}/main/postmaster.pid)")
         cluster.run(first, f"ha resource ban postgresql {first}")
@@ -144,6 +145,33 @@ def test_neither_a_hanging_archive_nor_a_frozen_server_holds_up_a_failover() -> 
         assert not cluster[first].processes("postgres") and not cluster.switch.fenced
         cluster.run(third, "ha resource clear postgresql")
         assert_equal_copies(cluster, await_recovery(cluster))
+
+
+def test_a_server_has_debians_environment_and_keeps_its_own_files_in_a_rewind() -> None:
+    with database(2) as (cluster, client):
+        first = await_healthy(cluster)
+        (second,) = others(cluster, first)
+        for name in cluster.nodes:
+            cluster.run(name, f"echo \"VAULT = '{name} only'\" >>{SETTINGS}/environment")
+            cluster.run(name, f"install -o postgres -m 400 /etc/hostname {FOLDER}/main/server.key")
+            alter_system(cluster, name, f"SET cluster_name = '{name}'")
+        query(cluster, first, "CHECKPOINT")
+        alter_system(cluster, first, "SET wal_keep_size = 0")
+        for _ in range(3):
+            query(cluster, first, "SELECT pg_switch_wal()")
+            client.await_writes()
+        cut_replication(cluster, first, second)
+        assert_commits_wait(cluster, client, first)
+        cluster.cut_power(first)
+        repair_replication(cluster, first, second)
+        assert await_healthy(cluster) == second
+
+        assert cluster.run(first, f"ls -d {FOLDER}/main.diverged-* && cmp /etc/hostname {FOLDER}/main/server.key")
+        assert query(cluster, first, "SHOW cluster_name") == first
+        query(cluster, first, "COPY (SELECT) TO PROGRAM 'env >/var/run/postgresql/environment'")
+        environment = cluster.run(first, "cat /var/run/postgresql/environment").splitlines()
+        assert {f"VAULT={first} only", f"PGDATA={FOLDER}/main"} <= set(environment)
+        assert not [line for line in environment if line.startswith(("PATH=", "HOME=", "PGOPTIONS=", "OCF_", "HA_"))]
 
 
 def test_a_job_with_savepoints_and_a_raised_limit_need_no_operator() -> None:

@@ -49,7 +49,7 @@ def test_the_placeholders_are_replaced_as_postgresql_does():
 
 @pytest.mark.parametrize(
     "command",
-    ["cp %p $VAULT/%f", "cp $PWD/%p $VAULT", "test -e $(dirname %p)/archive_status/%f.ready && cp pg_wal/%f $VAULT"],
+    ["cp %p $VAULT/%f", "cp $PGDATA/%p $VAULT", "test -e $(dirname %p)/archive_status/%f.ready && cp pg_wal/%f $VAULT"],
 )
 def test_the_kept_files_reach_the_archive_and_are_deleted(server, command):
     server.values["archive_command"] = command
