@@ -330,22 +330,12 @@ class Server:
         environment, pg_ctl_options = self.surroundings()
         # pg_ctl exports its own folder as PGDATA, and the server takes the last one for its configuration.
         options = shlex.join(["-D", str(self.config), *(f"--{name}={value}" for name, value in settings.items())])
-        arguments = (
-            "start",
-            "-D",
-            self.data,
-            "-l",
-            self.log,
-            *pg_ctl_options,
-            "-o",
-            options,
-            "-w",
-            "-t",
-            str(timeout_s),
-        )
+        ours = ("-o", options, "-w", "-t", str(timeout_s))  # They come last, and so override the operator's.
         try:
             with self._oom_protection():
-                pg_ctl = self._spawn("pg_ctl", *arguments, environment=environment)
+                pg_ctl = self._spawn(
+                    "pg_ctl", "start", "-D", self.data, "-l", self.log, *pg_ctl_options, *ours, environment=environment
+                )
             output_of(pg_ctl, FOREVER_S)
         except Error as error:
             print(error, file=sys.stderr)
