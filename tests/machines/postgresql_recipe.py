@@ -17,7 +17,12 @@ PAGE = "postgresql.md"
 EXAMPLE = REPOSITORY / "docs/examples/postgresql-replicated.yaml"
 ADDRESS = "192.0.2.200"
 AGENT = "/usr/lib/ha/share/heartbeat/resource.d/ocf/heartbeat/PostgreSQL"
-PROGRAMS = "/usr/lib/postgresql/15/bin"
+VERSION = used_postgresql.VERSION
+PAGE_VERSION = "15"
+"""The version in the paths of the manual and of the example."""
+PROGRAMS = f"/usr/lib/postgresql/{VERSION}/bin"
+PSQL = ("env", f"PATH={PROGRAMS}:/usr/bin", "psql", "--host=/var/run/postgresql")
+"""Debian's wrapper, which is slower, serves the machines that have another version."""
 SWITCHOVER = "ha resource move postgresql {node}"
 ACCOUNT = f"CREATE ROLE client LOGIN PASSWORD 'secret'; {TABLE}; GRANT ALL ON numbers TO client"
 CAUGHT_UP = "100"
@@ -31,25 +36,26 @@ def between(heading: str, until: str) -> list[Block]:
     return section(PAGE, heading, until)
 
 
-def reader(cluster: Cluster, **changes: str) -> Reader:
+def reader(cluster: Cluster, version: str = VERSION, **changes: str) -> Reader:
     """Return a reader for the cluster's nodes. The machines reach no mirror, and have the packages already."""
     replaced = {
         "apt-get install -y": "dpkg --status >/dev/null", "apt-get --yes upgrade": "true",
-        "setup n2 n3": f"setup {' '.join(cluster.nodes[1:])}",
+        "setup n2 n3": f"setup {' '.join(cluster.nodes[1:])}", f"/{PAGE_VERSION}/main": f"/{version}/main",
+        f"{EXAMPLE.name} .": f"{EXAMPLE.name} . && sed -i s,{PAGE_VERSION}/main,{version}/main, {EXAMPLE.name}",
     }  # fmt: skip
     return Reader(cluster.nodes, partial(cluster.run, timeout_s=5 * TIMEOUT_S), {}, replaced | changes)
 
 
-def prepare(cluster: Cluster, *, used: bool = True) -> None:
+def prepare(cluster: Cluster, *, used: bool = True, version: str = VERSION) -> None:
     """Set up the replicas of a used database, or else of the one that the first node has, which is usually new."""
     if used:
         source, *others = (cluster[name] for name in cluster.nodes)
         used_postgresql.install(source, others)
-    reader(cluster).follow(between("Prepare the servers", "Add PostgreSQL to the cluster"))
+    reader(cluster, version).follow(between("Prepare the servers", "Add PostgreSQL to the cluster"))
 
 
-def configuration(nodes: str = "n1 n2 n3") -> str:
-    return EXAMPLE.read_text().replace("n1 n2 n3", nodes)
+def configuration(nodes: str = "n1 n2 n3", version: str = VERSION) -> str:
+    return EXAMPLE.read_text().replace("n1 n2 n3", nodes).replace(f"{PAGE_VERSION}/main", f"{version}/main")
 
 
 def finish(cluster: Cluster) -> None:
@@ -63,7 +69,7 @@ def service(_: Cluster | None = None) -> PostgreSQL:
 
 
 def query(cluster: Cluster, node: str, sql: str, *, check: bool = True) -> str:
-    psql = ["setpriv", "--reuid=postgres", f"{PROGRAMS}/psql", "-XAtq", "-d", "postgres", "-c", sql]
+    psql = ["setpriv", "--reuid=postgres", *PSQL, "-XAtq", "-d", "postgres", "-c", sql]
     return cluster[node].run(psql, check=check).stdout.strip()
 
 

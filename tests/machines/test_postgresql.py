@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import contextlib
+import re
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
@@ -22,14 +23,14 @@ from tests.machines.recipes import await_no_warning, holders, in_use, text_in_re
 from tests.real.support.false_alarms import assert_no_false_alarm
 from tests.real.support.recipes import section
 
-FOLDER = "/var/lib/postgresql/15"
+FOLDER = f"/var/lib/postgresql/{recipe.VERSION}"
 WRITE_EVERY_S = 0.4
 ADD, CONNECT = "Add PostgreSQL to the cluster", "Connect the clients"
 SWITCH, RETURN = "Switch over to another node", "When a node returns"
 LOSSES, PAIR = "What can be lost, and what safety costs", "PostgreSQL on two nodes"
-SETTINGS = "/etc/postgresql/15/main"
+SETTINGS = f"/etc/postgresql/{recipe.VERSION}/main"
 STRAY = "promoted or restored outside the cluster"
-CONTROL = "pg_ctlcluster --skip-systemctl-redirect 15 main"
+CONTROL = f"pg_ctlcluster --skip-systemctl-redirect {recipe.VERSION} main"
 OMIT_FOLDER = f"sed -i 's/^include_dir/#&/' {SETTINGS}/postgresql.conf"
 INCLUDE_FOLDER = f"""echo "include_dir = 'conf.d'" >>{SETTINGS}/postgresql.conf"""
 EARLIER_FILES = {"postgresql.conf": f">{SETTINGS}/conf.d/replication.conf", "pg_hba.conf": f">>{SETTINGS}/pg_hba.conf"}
@@ -131,7 +132,7 @@ def await_recovery(cluster: Cluster) -> str:
 def test_an_unprepared_server_is_no_primary_and_a_setup_on_the_wrong_node_keeps_the_data() -> None:
     with booted(images.with_product(recipe.servers()), 2) as cluster:
         query(cluster, "n1", "CREATE DATABASE shop")
-        probe = cluster["n2"].run(f"OCF_RESKEY_cluster=15/main {recipe.AGENT} monitor", check=False)
+        probe = cluster["n2"].run(f"OCF_RESKEY_cluster={recipe.VERSION}/main {recipe.AGENT} monitor", check=False)
         assert probe.returncode == 5 and "not prepared" in probe.stderr
 
         assert "has databases of its own" in cluster.run("n2", "! ha-postgresql setup n1")
@@ -310,10 +311,15 @@ def test_one_of_two_servers_commits_alone_and_the_other_is_not_promoted_without_
 
 def test_the_example_of_release_0_3_moves_to_the_new_one_as_the_changelog_says(tmp_path: Path) -> None:
     page = tmp_path / "databases.md"
-    page.write_text(text_in_release("0.3.0", "docs/howto/databases.md"))
+
+    def earlier(path: str) -> str:
+        return re.sub(r"\b15(?=/|-main| main)", recipe.VERSION, text_in_release("0.3.0", path))
+
+    page.write_text(earlier("docs/howto/databases.md"))
     with in_use(images.with_product(recipe.servers())) as cluster:
         replace(recipe.reader(cluster), files=EARLIER_FILES).follow(section(str(page), "Prepare the servers", ADD))
-        cluster.run("n1", "ha apply --merge /usr/share/doc/heartbeat-ha/docs/examples/postgresql.yaml")
+        cluster["n1"].write("/root/earlier.yaml", earlier("docs/examples/postgresql.yaml"))
+        cluster.run("n1", "ha apply --merge earlier.yaml")
         (primary,) = wait_until(lambda: holders(cluster, recipe.ADDRESS), 2 * TIMEOUT_S, every=1, what="a primary")
         query(cluster, primary, f"{recipe.ACCOUNT}; INSERT INTO numbers VALUES (-1)")
 
@@ -419,7 +425,7 @@ def test_a_database_of_the_last_release_is_upgraded_and_survives_its_administrat
 def test_a_pair_with_an_earlier_timeline_promotes_neither_a_new_copy_nor_a_stray() -> None:
     with in_use(images.with_product(recipe.servers()), 2) as cluster:
         promote = f"touch {FOLDER}/main/standby.signal && {CONTROL} start && {CONTROL} promote"
-        cluster.run("n1", f"systemctl stop postgresql@15-main && {promote}")
+        cluster.run("n1", f"systemctl stop postgresql@{recipe.VERSION}-main && {promote}")
         cluster.run_on_all(OMIT_FOLDER)
         for name in cluster.nodes:
             assert "include_dir" in cluster.run("n1", "! ha-postgresql setup n2")

@@ -49,6 +49,11 @@ TARGET = "2027-01-04 09:30:00+00"
 WRITE_EVERY_S = 0.4
 
 
+def first_version() -> Image:
+    """Return Debian 12, whose PostgreSQL the page's paths name."""
+    return images.postgresql("12")
+
+
 def both_versions() -> Image:
     """Return Debian 13 with PostgreSQL 15 and 17, as after its upgrade from Debian 12."""
     source = f"deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] {images.mirror()} bookworm main"
@@ -62,8 +67,8 @@ def database(image: Image) -> Iterator[Cluster]:
     """Yield the recipe with a database that has no archive yet."""
     with in_use(images.with_product(image)) as cluster:
         cluster.run_on_all("mkdir -p /etc/cron.d")  # The machines have no cron.
-        recipe.prepare(cluster, used=False)
-        cluster["n1"].write("/root/database.yaml", recipe.configuration())
+        recipe.prepare(cluster, used=False, version=recipe.PAGE_VERSION)
+        cluster["n1"].write("/root/database.yaml", recipe.configuration(version=recipe.PAGE_VERSION))
         cluster.run("n1", "ha apply --merge database.yaml")
         recipe.finish(cluster)
         yield cluster
@@ -115,7 +120,7 @@ def await_everywhere(cluster: Cluster, sql: str, value: str) -> None:
 
 
 def test_a_restore_passes_two_switchovers_of_which_one_has_left_wal_unarchived() -> None:
-    with database(recipe.servers()) as cluster:
+    with database(first_version()) as cluster:
         cluster.run("n1", "install -d -o postgres -g postgres /lab/backup")
         cluster.run_on_all("ln -s /lab/backup /mnt/backup")
         with client_of(cluster) as client:
@@ -148,7 +153,7 @@ def test_a_restore_passes_two_switchovers_of_which_one_has_left_wal_unarchived()
 
 
 def test_settings_passwords_and_the_minor_version_change_under_a_client() -> None:
-    with database(recipe.servers()) as cluster, client_of(cluster) as client:
+    with database(first_version()) as cluster, client_of(cluster) as client:
         follow(cluster, below(RELOAD))
         await_everywhere(cluster, "SHOW work_mem", "16MB")
         with client.measuring("raise"):
@@ -185,7 +190,7 @@ def test_settings_passwords_and_the_minor_version_change_under_a_client() -> Non
 
 def server_package() -> bytes:
     script = f"apt-get update && cd /lab && apt-get download postgresql-15 && {images.CLEAN}"
-    (file,) = recipe.servers().extended("postgresql-package12", script).results.glob("*.deb")
+    (file,) = first_version().extended("postgresql-package12", script).results.glob("*.deb")
     return file.read_bytes()
 
 

@@ -13,8 +13,8 @@ from tests.machines import postgresql_recipe as recipe
 from tests.machines.cluster import TIMEOUT_S, Cluster, booted
 from tests.machines.postgresql_recipe import query
 
-SETTINGS, FOLDER = "/etc/postgresql/15/main", "/var/lib/postgresql/15"
-DATA, UNIT, SETUP = f"{FOLDER}/main", "postgresql@15-main", "ha-postgresql setup n2 n3"
+SETTINGS, FOLDER = f"/etc/postgresql/{recipe.VERSION}/main", f"/var/lib/postgresql/{recipe.VERSION}"
+DATA, UNIT, SETUP = f"{FOLDER}/main", f"postgresql@{recipe.VERSION}-main", "ha-postgresql setup n2 n3"
 WAL, SPACE = "/srv/wal", "/srv/space"
 STATE = f"""systemctl is-active {UNIT}; systemctl is-enabled {UNIT}
 find {SETTINGS} {DATA}/postgresql.auto.conf -type f | sort | xargs md5sum
@@ -69,7 +69,7 @@ def test_a_refusal_comes_before_any_change(hosts: Cluster) -> None:
     query(hosts, "n1", "ALTER SYSTEM SET shared_preload_libraries = auto_explain")
     hosts.run("n1", "cp -r /usr/lib/locale/C.utf8 /usr/lib/locale/xx_XX.utf8")
     query(hosts, "n1", "CREATE DATABASE foreign_words TEMPLATE template0 LOCALE 'xx_XX.utf8'")
-    hosts.run("n2", "rm /usr/lib/postgresql/15/lib/auto_explain.so /usr/share/postgresql/15/extension/hstore.control")
+    hosts.run("n2", "rm /usr/lib/postgresql/*/lib/auto_explain.so /usr/share/postgresql/*/extension/hstore.control")
     hosts.run("n2", f"rmdir {SPACE}")
     output = hosts.run("n1", f"! {SETUP}")
     for text in ("libraries auto_explain", "extensions hstore", "locale xx_XX.utf8", f"{SPACE} cannot be copied"):
@@ -138,7 +138,7 @@ def test_a_used_database_serves_during_the_copies_and_keeps_its_rows_and_its_lin
         query(hosts, "n1", f"ALTER SYSTEM SET {line}")
     link_wal(hosts, "n1")
     hosts.run("n3", f"rmdir {WAL}")
-    stops = "grep -c 'database system is shut down' /var/log/postgresql/postgresql-15-main.log"
+    stops = "grep -c 'database system is shut down' /var/log/postgresql/postgresql-*-main.log"
     earlier_stops = int(hosts.run("n1", stops))
 
     output = hosts.run("n1", SETUP)

@@ -25,6 +25,8 @@ from tests.lab.machines.layers import Image, cached, run_logged
 CODE_NAMES = {"12": "bookworm", "13": "trixie"}
 DEBIAN = os.environ.get("HA_DEBIAN", "12")
 """The version of Debian for the tests that name none."""
+POSTGRESQL_VERSIONS = {"12": "15", "13": "17"}
+"""The PostgreSQL of each version of Debian."""
 RELEASES = {"0.1.0": "47458961", "0.2.0": "a562895f", "0.3.0": "2e44638e", "0.4.0": "29b58712", "0.5.0": "ebf94453"}
 """The commit of each release. What any of them has stored must open."""
 *_, LAST_RELEASE = RELEASES
@@ -148,15 +150,15 @@ def pacemaker(version: str = DEBIAN) -> Image:
 
 
 @functools.cache
-def postgresql() -> Image:
-    """Return Debian 12 with PostgreSQL 15, for which the manual's recipe is written, and with pgBackRest."""
-    return with_packages(debian("12"), "postgresql", "pgbackrest")
+def postgresql(version: str = DEBIAN) -> Image:
+    """Return Debian with its PostgreSQL and with pgBackRest."""
+    return with_packages(debian(version), "postgresql", "pgbackrest")
 
 
 @functools.cache
-def mariadb() -> Image:
-    """Return Debian 12 with MariaDB 10.11, which starts at boot, as after its installation."""
-    return with_packages(debian("12"), "mariadb-server", "mariadb-backup")
+def mariadb(version: str = DEBIAN) -> Image:
+    """Return Debian with its MariaDB, which starts at boot, as after its installation."""
+    return with_packages(debian(version), "mariadb-server", "mariadb-backup")
 
 
 @functools.cache

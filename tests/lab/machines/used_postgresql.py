@@ -15,8 +15,10 @@ from pathlib import Path
 from tests.lab.machines import images
 from tests.lab.machines.machine import Machine, Machines
 
-DATA = "/var/lib/postgresql/15/main"
-SETTINGS = "/etc/postgresql/15/main"
+VERSION = images.POSTGRESQL_VERSIONS[images.DEBIAN]
+DATA = f"/var/lib/postgresql/{VERSION}/main"
+SETTINGS = f"/etc/postgresql/{VERSION}/main"
+UNIT = f"postgresql@{VERSION}-main"
 WAL = "/srv/postgresql/wal"
 REPOSITORY = "/lab/pgbackrest"
 DELAY_FILE = "/lab/pgbackrest-delay"
@@ -28,9 +30,9 @@ FILES = {
     f"{SETTINGS}/postgresql.conf": f"""data_directory = '{DATA}'
 hba_file = '{SETTINGS}/pg_hba.conf'
 ident_file = '{SETTINGS}/pg_ident.conf'
-external_pid_file = '/var/run/postgresql/15-main.pid'
+external_pid_file = '/var/run/postgresql/{VERSION}-main.pid'
 port = 5432
-cluster_name = '15/main'
+cluster_name = '{VERSION}/main'
 ssl = on
 ssl_cert_file = '/etc/ssl/certs/ssl-cert-snakeoil.pem'
 ssl_key_file = '/etc/ssl/private/ssl-cert-snakeoil.key'
@@ -62,7 +64,7 @@ exec /usr/bin/pgbackrest --stanza=main "$@"
 HISTORY = f"""
 as_owner() {{ runuser --user postgres -- "$@"; }}
 sql() {{ as_owner psql -XAtq -v ON_ERROR_STOP=1 "$@"; }}
-server() {{ pg_ctlcluster --skip-systemctl-redirect -o "-c listen_addresses=''" 15 main "$1"; }}
+server() {{ pg_ctlcluster --skip-systemctl-redirect -o "-c listen_addresses=''" {VERSION} main "$1"; }}
 sh /lab/write-files
 echo 0 >{DELAY_FILE}
 install -d -o postgres -g postgres {REPOSITORY} /run/postgresql $(dirname {WAL})
@@ -97,7 +99,8 @@ WRITE_FILES = "".join(f"cat >{path} <<'END'\n{text}END\n" for path, text in FILE
 @functools.cache
 def history() -> Path:
     """Return the folder with the database's files in database.tar, and with its repository."""
-    return images.postgresql().extended("used-postgresql12", HISTORY, {"write-files": WRITE_FILES.encode()}).results
+    inputs = {"write-files": WRITE_FILES.encode()}
+    return images.postgresql().extended(f"used-postgresql{images.DEBIAN}", HISTORY, inputs).results
 
 
 def install(source: Machine, others: list[Machine]) -> None:
@@ -107,9 +110,9 @@ def install(source: Machine, others: list[Machine]) -> None:
     for machine in others:
         machine.run(WRITE_FILES)
         machine.run(f"install -d -o postgres -g postgres {Path(WAL).parent}")
-    source.run(f"systemctl stop postgresql@15-main && rm -r {DATA}\n{WRITE_FILES}")
+    source.run(f"systemctl stop {UNIT} && rm -r {DATA}\n{WRITE_FILES}")
     subprocess.check_call(["tar", "--numeric-owner", "-C", source.path("/"), "-xf", history() / "database.tar"])
-    source.run("systemctl start postgresql@15-main")
+    source.run(f"systemctl start {UNIT}")
 
 
 def set_delay(machines: Machines, seconds: float | None) -> None:
