@@ -16,8 +16,8 @@ from ha.root import Root
 FOLDER = Path(__file__).parents[1] / "docs" / "examples"
 
 
-def configuration_of(name: str) -> str:
+def configuration_of(name: str, folder: Path = FOLDER) -> str:
     """Return the <configuration> of NAME.yaml. Its agents need not be installed."""
-    data = (FOLDER / f"{name}.yaml").read_bytes()
+    data = (folder / f"{name}.yaml").read_bytes()
     merged = merge(read_form(data, name), Document.empty().root, installed_catalog(Root.choose()))
     return etree.tostring(merged.configuration, encoding="unicode")

@@ -91,7 +91,7 @@ class Database:
 
 
 class PgsqlOnPair(PostgreSQL):
-    """The example postgresql.yaml for two nodes, with a shorter timeout for the monitors."""
+    """The configuration pgsql.yaml for two nodes, with a shorter timeout for the monitors."""
 
     def configured(self) -> str:
         configuration = etree.fromstring(super().configured().replace("n1 n2 n3", "n1 n2"))

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any, Protocol
 
 from tests.documents import REPOSITORY, blocks
-from tests.examples import configuration_of
+from tests.examples import FOLDER, configuration_of
 from tests.lab import client_protocols
 from tests.lab.writing_client import Service
 from tests.real.support.legacy_lab import why_no_lab
@@ -37,7 +37,8 @@ class Server(Protocol):
 
     resource: str
     configuration: str
-    """The name of its file in docs/examples."""
+    """The name of its file in `folder`."""
+    folder = FOLDER
     programs: tuple[str, ...]
     process: str
     address: str
@@ -62,7 +63,7 @@ class Server(Protocol):
         """Prepare one host."""
 
     def configured(self) -> str:
-        return with_lab_addresses(configuration_of(self.configuration))
+        return with_lab_addresses(configuration_of(self.configuration, self.folder))
 
     def boot(self, host: Any) -> None:
         """Do the extra work that a real node does at boot."""
@@ -191,7 +192,8 @@ class PostgreSQL(Server):
     """PostgreSQL under the pgsql agent, as the manual of release 0.3.0 set it up."""
 
     resource = "postgresql"
-    configuration = "postgresql"
+    configuration = "pgsql"
+    folder = Path(__file__).with_name("stock_agents")
     agent = "pgsql"
     process = "postgres"
     address = "10.77.0.200"
@@ -289,7 +291,7 @@ GRANT ALL ON numbers TO client;
 class PAF(PostgreSQL):
     """The PostgreSQL Automatic Failover."""
 
-    configuration = "postgresql-paf"
+    configuration = "pgsqlms"
     agent = "pgsqlms"
     rejoins = True
 

@@ -26,10 +26,7 @@ def sections_of(example: str) -> tuple[str, str]:
 
 @pytest.mark.parametrize(
     ("example", "address"),
-    [
-        *((f"postgresql{kind}", "postgresql-address") for kind in ("", "-paf", "-replicated")),
-        ("mariadb", "mariadb-address"),
-    ],
+    [("postgresql-replicated", "postgresql-address"), ("mariadb", "mariadb-address")],
 )
 def test_the_address_follows_when_the_primary_was_demoted_by_an_earlier_decision(example: str, address: str) -> None:
     """A change of promotion scores, or a failure, may have aborted the earlier transition."""

@@ -1,5 +1,5 @@
 # A replicated PostgreSQL 15 on three nodes with the PAF agent, and an address that follows the primary.
-# The recipe of the releases up to 0.3.0. For a new database, use postgresql-replicated.yaml.
+# Only for the tests of that agent. It is no example: CHANGELOG.md has its limits.
 resources:
   postgresql:
     agent: ocf:heartbeat:pgsqlms
