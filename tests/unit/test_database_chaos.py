@@ -9,7 +9,7 @@ import pytest
 
 from ha.client.status.model import NodeStatus, Status
 from tests.real.programs.database_chaos import rules
-from tests.real.programs.database_chaos.rules import ARCHIVE, CLEANUP, SELF_HEALING_S, Remedy, Write
+from tests.real.programs.database_chaos.rules import ARCHIVE, CLEANUP, SELF_HEALING_S, Remedy, Role, Vacancy, Write
 
 COPY = Remedy("ha-postgresql copy", "n2")
 
@@ -66,6 +66,7 @@ def test_only_a_database_that_cannot_fail_over_may_keep_its_warnings(given, with
     ("given", "expected"),
     [
         (status("warning", "operation-failed", "restart-loop"), True),
+        (status("warning", "placed-by-hand"), True),
         (status("warning", "operation-failed", "resource-degraded"), False),
         (status("warning", "operation-failed", planned=2), False),
         (status("warning", "operation-failed", second_node="pending"), False),
@@ -107,3 +108,43 @@ def test_the_last_primary_is_opened_by_hand_only_if_the_servers_stay_in_their_re
     assert not rules.named_remedies([problem("resource-degraded", "db", "n1", text=text)])
     named_for_s = dict.fromkeys(rules.named_remedies([problem("not-promoted", "db-clone", text=text)]), seconds)
     assert rules.due_remedies(named_for_s, is_healthy=False) == list(map(Remedy, due))
+
+
+def vacancy_after(samples, node_count):
+    """Return the state after samples at these times, each with the roles of the servers that answered."""
+    vacancy = Vacancy()
+    for at, roles in samples:
+        vacancy = vacancy.after(roles, node_count, at)
+    return vacancy
+
+
+@pytest.mark.parametrize(
+    ("roles", "node_count", "is_healthy"),
+    [
+        ([Role.REPLICA, Role.REPLICA], 3, True),
+        ([Role.CRASHED_REPLICA] * 3, 3, True),
+        ([Role.REPLICA, Role.CRASHED_REPLICA], 2, True),
+        ([Role.REPLICA, Role.CRASHED_REPLICA], 3, False),
+        ([Role.REPLICA], 2, False),
+        ([Role.PRIMARY, Role.REPLICA, Role.REPLICA], 3, False),
+        ([], 3, False),
+    ],
+)
+def test_healthy_servers_without_a_primary_get_no_remedy_and_fail_the_run(roles, node_count, is_healthy):
+    vacancy = vacancy_after([(at, dict(enumerate(roles))) for at in (0, 10)], node_count)
+    assert vacancy.allows_remedies is not is_healthy
+    assert not vacancy.is_overdue(rules.ELECTION_TIMEOUT_S)
+    assert vacancy.is_overdue(rules.ELECTION_TIMEOUT_S + 1) is is_healthy
+
+
+def test_a_server_that_keeps_restarting_does_not_excuse_the_lack_of_a_primary():
+    one, both = {"n2": Role.REPLICA}, {"n1": Role.REPLICA, "n2": Role.REPLICA}
+    end = rules.ELECTION_TIMEOUT_S + 10
+    assert vacancy_after([(at, one if at % 30 else both) for at in range(0, end, 5)], 2).is_overdue(end)
+    assert vacancy_after([(0, both), (rules.RESTART_S, one)], 2).allows_remedies
+
+
+def test_a_promotion_ends_the_time_without_a_primary():
+    replicas = {"n1": Role.REPLICA, "n2": Role.REPLICA}
+    samples = [(0, replicas), (10, replicas | {"n1": Role.PRIMARY}), (20, replicas)]
+    assert vacancy_after(samples, 2).healthy_since == 20

@@ -4,8 +4,9 @@
     python -m tests.real.programs.database_chaos {postgresql,mariadb} [--nodes 3] [--minutes 45] [--seed 1]
 
 Needs root. The hosts have systemd and fencing. The run fails if an acknowledged write is lost, if two primaries
-acknowledge writes, if the power cut of the primary is not survived under the verdict "well", or if the remedies that
-the status names do not make the database healthy again. It counts those remedies, and the fencings by their cause.
+acknowledge writes, if the loss of a node is not survived under the verdict "well", if a healthy set of servers stays
+without a primary, or if the remedies that the status names do not make the database healthy again. It counts those
+remedies, and the fencings by their cause. HA_DEBIAN=13 selects the hosts and the servers of Debian 13.
 The seed fixes the faults and actions of each round, but not their timing.
 """
 
@@ -22,7 +23,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from tests.lab.hosts import now
-from tests.lab.machines import machine
+from tests.lab.machines import images, machine
 from tests.lab.writing_client import WritingClient
 from tests.real.programs.database_chaos import mariadb, postgresql, troubles
 from tests.real.programs.database_chaos.lab import MOST_WAITING, WRITE_EVERY_S, started
@@ -121,7 +122,7 @@ def main() -> int:
         sys.exit(f"cannot boot hosts with systemd: {reason}")
     if options.logs:
         options.logs.mkdir(parents=True, exist_ok=True)
-    log(f"seed {options.seed}: {options.database} on {options.nodes} nodes")
+    log(f"seed {options.seed}: {options.database} on {options.nodes} nodes with Debian {images.DEBIAN}")
     run = Run(options)
     try:
         run.play()

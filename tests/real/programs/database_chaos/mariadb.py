@@ -14,8 +14,10 @@ from tests.lab.hosts import wait_until
 from tests.machines import mariadb_recipe as recipe
 from tests.machines.cluster import TIMEOUT_S
 from tests.real.programs.database_chaos import rules
+from tests.real.programs.database_chaos.rules import Role
 from tests.real.programs.database_chaos.site import QUERY_TIMEOUT_S, Site
-from tests.real.programs.database_chaos.troubles import Trouble, insist, roll
+from tests.real.programs.database_chaos.troubles import TEMPORARY_TABLE, Trouble, insist, restart_under_session, roll
+from tests.real.support.database_servers import MAY_HAVE_LOST
 
 errors = (pymysql.Error,)
 MONITOR_S = 5
@@ -34,6 +36,7 @@ CLIENT = f"mariadb --no-defaults --password={LOCK_OUT_PASSWORD} -BN"
 """Logs in through the socket, or with the password of `lock_agent_out`."""
 ROOT_PASSWORD = "ALTER USER root@localhost IDENTIFIED VIA unix_socket OR mysql_native_password USING PASSWORD('{}')"
 TABLES = "CREATE TABLE imported (n INT PRIMARY KEY); CREATE TABLE reports (id INT AUTO_INCREMENT PRIMARY KEY)"
+PRIVILEGES = "GRANT CREATE TEMPORARY TABLES ON shop.* TO client@'%'"
 BACKUP = "/var/backups/mariadb"
 
 
@@ -43,7 +46,7 @@ def prepare(site: Site) -> None:
     cluster["n1"].write("/root/database.yaml", recipe.configuration().replace("n1 n2 n3", " ".join(site.nodes)))
     cluster.run("n1", "ha apply --merge database.yaml")
     (primary,) = wait_until(lambda: recipe.primaries(cluster), 2 * TIMEOUT_S, every=2, what="a primary")
-    recipe.query(cluster, primary, f"{recipe.ACCOUNT}; {TABLES}")
+    recipe.query(cluster, primary, f"{recipe.ACCOUNT}; {TABLES}; {PRIVILEGES}")
 
 
 @functools.cache
@@ -58,6 +61,13 @@ def connect(address: str) -> pymysql.Connection:
 
 def sql(site: Site, node: str, statements: str) -> str:
     return site.run(node, f"{CLIENT} -e {shlex.quote(statements)}", QUERY_TIMEOUT_S)
+
+
+def role(site: Site, node: str) -> Role:
+    read_only, may_have_lost = sql(site, node, f"SELECT @@read_only; {MAY_HAVE_LOST}").split()
+    if read_only == "0":
+        return Role.PRIMARY
+    return Role.REPLICA if may_have_lost == "0" else Role.CRASHED_REPLICA
 
 
 def replicates(site: Site, primary: str) -> bool:
@@ -164,8 +174,23 @@ def pause_replay(trouble: Trouble) -> None:
         _keep_session(trouble, node, "report", "LOCK TABLES numbers READ")
 
 
+def restart_under_temporary_table(trouble: Trouble) -> None:
+    site = trouble.site
+    search = f"grep -H -m 1 \"{TEMPORARY_TABLE}' doesn't exist\" {LOG_FILES}"
+
+    def find_broken_replica() -> str:
+        for node in site.nodes:
+            is_found, line = site.attempt(node, search, QUERY_TIMEOUT_S)
+            if is_found:
+                return f"the replica on {node} has lost a temporary table: {line}"
+        return ""
+
+    trouble.checks.append(find_broken_replica)
+    restart_under_session(trouble)
+
+
 FAULTS = ()
 ACTIONS = (
     raise_setting, lower_setting, change_password, change_root_password, lock_agent_out, create_event, back_up,
-    use_savepoints, pause_replay,
+    use_savepoints, pause_replay, restart_under_temporary_table,
 )  # fmt: skip

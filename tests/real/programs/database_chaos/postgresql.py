@@ -15,13 +15,13 @@ from tests.lab.machines import used_postgresql
 from tests.lab.machines.used_postgresql import DATA, PGBACKREST, SETTINGS
 from tests.machines import postgresql_recipe as recipe
 from tests.real.programs.database_chaos import rules
-from tests.real.programs.database_chaos.rules import Harm
+from tests.real.programs.database_chaos.rules import Harm, Role
 from tests.real.programs.database_chaos.site import QUERY_TIMEOUT_S, Refused, Site
-from tests.real.programs.database_chaos.troubles import MONITOR_S, Trouble, ending, insist, roll
+from tests.real.programs.database_chaos.troubles import MONITOR_S, Trouble, ending, insist, restart_under_session, roll
 
 errors = (psycopg.Error,)
 RESOURCE, PORT = "postgresql", 5432
-PID_FILE, LOG_FILES = f"{DATA}/postmaster.pid", "/var/log/postgresql/postgresql-15-main.log"
+PID_FILE, LOG_FILES = f"{DATA}/postmaster.pid", f"/var/log/postgresql/postgresql-{recipe.VERSION}-main.log"
 LOG_NOISE = " client@"
 HANGING_MONITOR_S = MONITOR_S + 30
 STALL_S = 35
@@ -31,7 +31,7 @@ AS_OWNER = "setpriv --reuid=postgres --regid=postgres --init-groups"
 PSQL = f"{AS_OWNER} {recipe.PROGRAMS}/psql -XAtq -v ON_ERROR_STOP=1 -d postgres"
 RELOAD = f"[ ! -e {PID_FILE} ] || pkill -HUP --pidfile {PID_FILE} --exact postgres || true"
 """A server that does not run reads the files at its start."""
-SERVER = "pg_ctlcluster --skip-systemctl-redirect 15 main"
+SERVER = f"pg_ctlcluster --skip-systemctl-redirect {recipe.VERSION} main"
 SMALL_WAL = "wal_keep_size = 160MB\nmax_wal_size = 128MB\n"
 """The machines' disks are small."""
 JOB = """DO $$ BEGIN FOR n IN 1..100 LOOP
@@ -58,12 +58,16 @@ def _client_settings() -> str:
 
 def connect(address: str) -> psycopg.Connection:
     """A node's own address may lead to a replica. TLS would double the cost of a write."""
-    role = {} if address == recipe.ADDRESS else {"target_session_attrs": "any"}
-    return psycopg.connect(_client_settings(), host=address, sslmode="disable", **role)
+    wanted = {} if address == recipe.ADDRESS else {"target_session_attrs": "any"}
+    return psycopg.connect(_client_settings(), host=address, sslmode="disable", **wanted)
 
 
 def sql(site: Site, node: str, statements: str) -> str:
     return site.run(node, f"{PSQL} -c {shlex.quote(statements)}", QUERY_TIMEOUT_S)
+
+
+def role(site: Site, node: str) -> Role:
+    return Role.PRIMARY if sql(site, node, "SELECT pg_is_in_recovery()") == "f" else Role.REPLICA
 
 
 def replicates(site: Site, primary: str) -> bool:
@@ -225,8 +229,13 @@ def create_slot(trouble: Trouble) -> None:
     trouble.sql(primary, "SELECT pg_create_physical_replication_slot('consumer', true)")
 
 
+def restart_under_temporary_table(trouble: Trouble) -> None:
+    """No timeout would release a commit that waits for a replica, so the session does not wait."""
+    restart_under_session(trouble, "SET synchronous_commit = local")
+
+
 FAULTS = (kill_backend, freeze_backend)
 ACTIONS = (
     raise_setting, lower_setting, change_password, edit_access, slow_archive, hang_archive, back_up, use_savepoints,
-    pause_replay, create_slot,
+    pause_replay, create_slot, restart_under_temporary_table,
 )  # fmt: skip

@@ -4,12 +4,15 @@
 1. The administrator begins up to two actions, and one or two faults strike meanwhile. They last for a random time.
 2. The faults are repaired. What the administrator has changed, such as a line of pg_hba.conf, lasts a little longer.
 3. The administrator corrects that too, and applies the remedies that the status names, until all is well.
+   A healthy set of servers gets no remedy while it has no primary. Preferences and pinned moves stay for later rounds.
 
-In each phase the status is sampled. Once in a round, the verdict "well" is put to the test by a power cut.
+In each phase the status is sampled. Once in a round, the verdict "well" is put to the test by the loss of a node: a
+power cut of the primary, or a fencing by hand of any node.
 """
 
 from __future__ import annotations
 
+import contextlib
 import itertools
 import random
 from collections import Counter
@@ -20,7 +23,7 @@ from dataclasses import dataclass, field
 from tests.lab.hosts import now
 from tests.lab.writing_client import WritingClient
 from tests.real.programs.database_chaos import rules, troubles
-from tests.real.programs.database_chaos.rules import Harm, Remedy, Status
+from tests.real.programs.database_chaos.rules import Harm, Remedy, Status, Vacancy
 from tests.real.programs.database_chaos.site import Refused, log, pause
 from tests.real.programs.database_chaos.troubles import Database, Trouble
 from tests.real.programs.database_chaos.writes import EveryServer
@@ -57,7 +60,7 @@ class Tally:
     def summary(self) -> str:
         counters = {
             "faults and actions": self.steps,
-            'power cuts survived under the verdict "well"': self.survived_cuts,
+            'losses of a node survived under the verdict "well"': self.survived_cuts,
             "remedies": self.remedies,
             "fencings": self.fencings,
         }
@@ -99,6 +102,7 @@ class Round:
         self._earlier_fencings = len(self._site.cluster.switch.fenced)
         self._has_struck = self._has_cut = False
         self._named_since: dict[Remedy, float] = {}
+        self._vacancy = Vacancy()
         self._waits_for = ""
 
     def play(self, plan: Plan) -> None:
@@ -176,30 +180,44 @@ class Round:
         if self._has_cut or now() < self._trouble.noticed_at or not (status := self._site.status()):
             return None
         if status["verdict"] == "well":
-            self._cut_primary(phase)
+            self._lose_node(phase)
         elif rules.has_only_records(status):
             for remedy in sorted(rules.named_remedies(status["problems"])):
                 self._apply(remedy, is_needed=False)
         return status
 
-    def _cut_primary(self, phase: str) -> None:
-        """The verdict is "well", so the client must write again while the primary's node stays off."""
+    def _lose_node(self, phase: str) -> None:
+        """The verdict is "well", so the client must write again while the lost node stays off."""
         site, self._has_cut = self._site, True
         if len(holders := site.holders()) != 1:
             raise Failure(f'the verdict is "well" {phase}, but the address is on {holders}')
-        (primary,) = holders
-        site.kept_off.add(primary)
-        site.cluster[primary].power_off()
-        self._trouble.record(f'"well" {phase}: power cut of the primary {primary}', 0, Harm.NODE, [primary])
+        node, loss = self._switch_off(holders[0])
+        self._trouble.record(f'"well" {phase}: {loss} on {node}', 0, Harm.NODE, [node])
         since = now()
         if not self._wait_for(lambda: self._is_survived(since), FAILOVER_TIMEOUT_S):
             raise Failure(
-                f'the verdict was "well" {phase}, but the client cannot write {FAILOVER_TIMEOUT_S} s after the power '
-                f"cut of {primary}: {self._client.last_error}"
+                f'the verdict was "well" {phase}, but the client cannot write {FAILOVER_TIMEOUT_S} s after the '
+                f"{loss} on {node}: {self._client.last_error}"
             )
         log(f"  the client writes again after {now() - since:.0f} s")
-        self._tally.survived_cuts[phase] += 1
-        site.kept_off.discard(primary)
+        self._tally.survived_cuts[f"{loss} {phase}"] += 1
+        site.kept_off.discard(node)
+
+    def _switch_off(self, primary: str) -> tuple[str, str]:
+        """Have a node lose its power and stay off. Return the node, and the kind of its loss."""
+        site, chance = self._site, self._chance
+        replica = chance.choice([name for name in site.nodes if name != primary])
+        node, is_fenced = chance.choice([(primary, False), (primary, False), (primary, True), (replica, True)])
+        role = "the primary" if node == primary else "a replica"
+        site.kept_off.add(node)
+        if is_fenced:
+            try:
+                site.fence(node)
+            except Refused as error:
+                raise Failure(f'the verdict was "well", but a fencing by hand has failed: {error}') from error
+            return node, f"fencing by hand of {role}"
+        site.cluster[node].power_off()
+        return node, f"power cut of {role}"
 
     def _is_survived(self, since: float) -> bool:
         return self._service.count_since(since) >= NEW_WRITES and self._has_compared_writes()
@@ -225,9 +243,11 @@ class Round:
             return False
         counts = now() > self._trouble.noticed_at
         if status["verdict"] == "well" and counts and not self._has_cut and (may_cut or not self._can_fail_over):
-            self._cut_primary("after a recovery")
+            self._lose_node("after a recovery")
             return False
         is_healthy = self._has_compared_writes() and self._is_healthy(since, written)
+        self._check_actions()
+        self._check_election(status, since)
         self._apply_remedies(status, is_healthy)
         if is_healthy and not rules.has_recovered(status, can_fail_over=self._can_fail_over):
             texts = [each["text"] for each in status["problems"]] or status["unchecked"]
@@ -265,8 +285,31 @@ class Round:
         self._waits_for = f"the servers on {behind} lack acknowledged writes"
         return not behind
 
+    def _check_actions(self) -> None:
+        """Raise Failure if an action has done damage. A remedy would repair that, and so hide it."""
+        for find_damage in self._trouble.checks:
+            if damage := find_damage():
+                raise Failure(damage)
+
+    def _check_election(self, status: Status, since: float) -> None:
+        """Raise Failure if a healthy set of servers stays without a primary."""
+        site = self._site
+        if self._service.count_since(since) or site.up() != site.nodes:
+            self._vacancy = Vacancy()
+            return
+        roles = {}
+        for node in site.nodes:
+            with contextlib.suppress(Refused):  # That server is down.
+                roles[node] = self._database.role(site, node)
+        self._vacancy = self._vacancy.after(roles, len(site.nodes), now())
+        if self._vacancy.is_overdue(now()):
+            raise Failure(
+                f"the healthy servers on {sorted(self._vacancy.answers)} have had no primary for "
+                f"{rules.ELECTION_TIMEOUT_S} s: {[each['text'] for each in status['problems']]}"
+            )
+
     def _apply_remedies(self, status: Status, is_healthy: bool) -> None:
-        named = rules.named_remedies(status["problems"])
+        named = rules.named_remedies(status["problems"]) if self._vacancy.allows_remedies else set()
         self._named_since = {each: self._named_since.get(each, now()) for each in named}
         named_for_s = {each: now() - since for each, since in self._named_since.items()}
         if due := rules.due_remedies(named_for_s, is_healthy=is_healthy):

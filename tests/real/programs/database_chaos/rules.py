@@ -18,12 +18,18 @@ SELF_HEALING_S = 40
 CANNOT_FAIL_OVER = frozenset({"no-failover", "resource-degraded"})
 LASTING_WARNINGS = frozenset({"long-silence", "restart-loop"})
 """The injected faults cause these, and they outlast their cause. Until they are accepted, no verdict is "well"."""
+ACCEPTED_WARNINGS = LASTING_WARNINGS | {"placed-by-hand"}
+"""A pinned move has a warning too."""
 CLEANUP, ARCHIVE = "ha resource cleanup", "archive DATA.unarchived"
 OPEN_LAST_PRIMARY = "open the last primary by hand"
 """The manual's steps for PostgreSQL servers that wait for WAL from a primary, while the election waits for them."""
 RECOVERY_S = 120
 """Those steps wait this long, because the status has the same words for a server that only needs time."""
 COPY = re.compile(r"ha-(postgresql|mariadb) copy")
+ELECTION_TIMEOUT_S = 180
+"""A healthy set of servers must have a primary after this time, without any remedy."""
+RESTART_S = 45
+"""A server stays in the healthy set for this long after its last answer, so that a loop of restarts is no excuse."""
 
 
 def shuffled_forever(items: Sequence[T], chance: random.Random) -> Iterator[T]:
@@ -69,6 +75,46 @@ def harm_by_partition(nodes: Sequence[str], isolated: str) -> list[str]:
     return list(nodes) if len(nodes) == 2 else [isolated]
 
 
+class Role(enum.Enum):
+    """What a server says of itself."""
+
+    PRIMARY = enum.auto()
+    REPLICA = enum.auto()
+    CRASHED_REPLICA = enum.auto()
+    """It may have discarded acknowledged writes."""
+
+
+class Vacancy(NamedTuple):
+    """A time without a primary, after the end of the faults."""
+
+    answers: Mapping[str, tuple[float, Role]] = {}
+    """The time and the content of each server's latest answer."""
+    healthy_since: float | None = None
+    """Since when the servers have sufficed for a promotion. None if they do not suffice now."""
+
+    def after(self, roles: Mapping[str, Role], node_count: int, at: float) -> Vacancy:
+        """Return the state after a sample, which has the roles of the servers that answered.
+
+        A healthy set is all servers, or a majority that has not crashed.
+        """
+        if Role.PRIMARY in roles.values():
+            return Vacancy()
+        answers = {node: each for node, each in self.answers.items() if at - each[0] < RESTART_S}
+        answers |= {node: (at, role) for node, role in roles.items()}
+        sound_count = sum(role is Role.REPLICA for _, role in answers.values())
+        if len(answers) < node_count and 2 * sound_count <= node_count:
+            return Vacancy(answers)
+        return Vacancy(answers, at if self.healthy_since is None else self.healthy_since)
+
+    @property
+    def allows_remedies(self) -> bool:
+        """A remedy would hide that the cluster leaves a healthy set of servers without a primary."""
+        return self.healthy_since is None
+
+    def is_overdue(self, at: float) -> bool:
+        return self.healthy_since is not None and at - self.healthy_since > ELECTION_TIMEOUT_S
+
+
 def has_recovered(status: Status, *, can_fail_over: bool) -> bool:
     """Return True if the status is as good as it can be. A database that cannot fail over keeps its warnings."""
     if can_fail_over:
@@ -85,7 +131,7 @@ def is_idle(status: Status) -> bool:
 def has_only_records(status: Status) -> bool:
     """Return True if all problems of an idle cluster concern the past."""
     codes = {each["code"] for each in status["problems"]}
-    return is_idle(status) and bool(codes) and codes <= {"operation-failed", *LASTING_WARNINGS}
+    return is_idle(status) and bool(codes) and codes <= {"operation-failed", *ACCEPTED_WARNINGS}
 
 
 class Remedy(NamedTuple):
@@ -100,7 +146,7 @@ def named_remedies(problems: Iterable[Mapping[str, Any]]) -> set[Remedy]:
     for problem in problems:
         words = f"{problem['text']} {problem['remedy']}"
         node = problem["subjects"][-1] if problem["code"] in ("resource-degraded", "operation-failed") else ""
-        if problem["code"] in LASTING_WARNINGS:
+        if problem["code"] in ACCEPTED_WARNINGS:
             found.add(Remedy(f"ha problem accept {problem['id']}"))
         if CLEANUP in words:
             found.add(Remedy(CLEANUP))

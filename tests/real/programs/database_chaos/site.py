@@ -106,6 +106,12 @@ class Site:
         primary = self.primary()
         return [name for name in self.nodes if name != primary]
 
+    def fence(self, node: str) -> None:
+        """Fence a node by hand, from another one. Return when the device has confirmed it."""
+        if not (others := [name for name in self.up() if name != node]):
+            raise Refused(f"no machine but {node} is up")
+        self.run(random.choice(others), f"ha fencing fence {node} --force --no-wait")
+
     def status(self) -> Status | None:
         """Return the status of a random node, or None if that has none."""
         if not self.up():

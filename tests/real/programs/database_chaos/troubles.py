@@ -20,7 +20,7 @@ from typing import Any, Protocol
 from ha.client.exit_codes import Exit
 from ha.ipc.links import WORKERS
 from tests.lab.hosts import Process, now
-from tests.real.programs.database_chaos.rules import Harm, harm_by_partition
+from tests.real.programs.database_chaos.rules import Harm, Role, harm_by_partition
 from tests.real.programs.database_chaos.site import Refused, Site, log
 
 MONITOR_S = 15
@@ -30,6 +30,11 @@ SILENT_LINK_S = 10
 REFUSED_ROLL = "the-roll-is-refused"
 MARGIN_S = 5
 """For a monitor's own run, and for its result to reach the status."""
+PREFERENCE, MANDATORY_PREFERENCE = "preference", "mandatory-preference"
+"""The ids of the constraints that prefer a node for the primary. At most one of them exists."""
+FINITE_SCORES = (50, 500, 5000)
+"""The first two choose among the replicas. The last also outweighs the score of a running primary."""
+TEMPORARY_TABLE = "basket"
 
 
 class Database(Protocol):
@@ -59,6 +64,9 @@ class Database(Protocol):
 
     def sql(self, site: Site, node: str, statements: str) -> str: ...
 
+    def role(self, site: Site, node: str) -> Role:
+        """Ask the node's server. Raises Refused if it does not answer."""
+
     def replicates(self, site: Site, primary: str) -> bool:
         """Return True if all other servers confirm the primary's commits."""
 
@@ -81,6 +89,8 @@ class Trouble:
     """These end the faults, and cannot fail."""
     corrections: list[Callable[[], object]] = field(default_factory=list)
     """These end the actions. Each is repeated until it no longer raises Refused."""
+    checks: list[Callable[[], str]] = field(default_factory=list)
+    """Each describes the damage that an action must not do, or returns "" if there is none."""
 
     def record(self, text: str, notice_s: float = 0, harm: Harm = Harm.NONE, nodes: Iterable[str] = ()) -> None:
         """Log a change that the cluster needs this time to notice."""
@@ -136,13 +146,33 @@ class Trouble:
 # Faults ---------------------------------------------------------------------------------------------------------------
 
 
-def cut_power(trouble: Trouble) -> None:
-    node, stays_off = trouble.victim(), trouble.chance.random() < 0.5
-    trouble.record(f"power cut of {node}{', which stays off' * stays_off}", trouble.deadtime_s, Harm.NODE, [node])
+def _announce_loss(trouble: Trouble, text: str, node: str) -> None:
+    """Record that a node is about to lose its power. Half of the time, it then stays off until the repairs."""
+    stays_off = trouble.chance.random() < 0.5
+    trouble.record(f"{text} {node}{', which stays off' * stays_off}", trouble.deadtime_s, Harm.NODE, [node])
     if stays_off:
         trouble.site.kept_off.add(node)
         trouble.repairs.append(partial(trouble.site.kept_off.discard, node))
+
+
+def cut_power(trouble: Trouble) -> None:
+    node = trouble.victim()
+    _announce_loss(trouble, "power cut of", node)
     trouble.site.cluster[node].power_off()
+
+
+def fence_primary(trouble: Trouble) -> None:
+    node = trouble.site.primary()
+    _announce_loss(trouble, "fencing by hand of the primary", node)
+    trouble.site.fence(node)
+    trouble.allow(trouble.deadtime_s)
+
+
+def fence_replica(trouble: Trouble) -> None:
+    node = trouble.chance.choice(trouble.site.replicas())
+    _announce_loss(trouble, "fencing by hand of the replica", node)
+    trouble.site.fence(node)
+    trouble.allow(trouble.deadtime_s)
 
 
 def cut_all_power(trouble: Trouble) -> None:
@@ -223,11 +253,76 @@ def freeze_worker(trouble: Trouble) -> None:
 # Actions --------------------------------------------------------------------------------------------------------------
 
 
+def _choose_successor(trouble: Trouble) -> str:
+    """Return a replica. A move does not outweigh a mandatory preference, so that is deleted first."""
+    trouble.remove(f"constraint delete {MANDATORY_PREFERENCE}")
+    return trouble.chance.choice(trouble.site.replicas())
+
+
 def switch_over(trouble: Trouble) -> None:
-    successor, resource = trouble.chance.choice(trouble.site.replicas()), trouble.database.RESOURCE
+    successor, resource = _choose_successor(trouble), trouble.database.RESOURCE
     trouble.record(f"switchover to {successor}")
     with ending(trouble, partial(trouble.ha, f"resource clear {resource}")):
         trouble.ha(f"resource move {resource} {successor}")
+
+
+def pin(trouble: Trouble) -> None:
+    """The move's constraint stays until a later move or preference."""
+    successor = _choose_successor(trouble)
+    trouble.record(f"pinned move to {successor}")
+    trouble.ha(f"resource move {trouble.database.RESOURCE} {successor} --pin")
+
+
+def _prefer(trouble: Trouble, constraint: str, score: str) -> None:
+    """Replace the earlier preference or pinned move. The node may be off, and the constraint outlasts the round."""
+    node, resource = trouble.chance.choice(trouble.site.nodes), trouble.database.RESOURCE
+    trouble.record(f"preference of {score} for a primary on {node}")
+    for earlier in (PREFERENCE, MANDATORY_PREFERENCE):
+        trouble.remove(f"constraint delete {earlier} --no-wait")
+    trouble.ha(f"resource clear {resource} --no-wait")
+    trouble.ha(f"constraint location {resource}-clone {node} --role promoted --score {score} --id {constraint}")
+
+
+def prefer(trouble: Trouble) -> None:
+    _prefer(trouble, PREFERENCE, str(trouble.chance.choice(FINITE_SCORES)))
+
+
+def prefer_infinitely(trouble: Trouble) -> None:
+    _prefer(trouble, MANDATORY_PREFERENCE, "INFINITY")
+
+
+def restart_under_session(trouble: Trouble, *settings: str) -> None:
+    """A client fills a temporary table, and copies it after a restart of replicas. Then the primary may restart too."""
+    site, database, chance = trouble.site, trouble.database, trouble.chance
+    primary, replicas = site.primary(), site.replicas()
+
+    def restart(node: str) -> None:
+        trouble.record(f"restart of the server on {node} under a temporary table")
+        trouble.ha(f"resource restart {database.RESOURCE} {node} --force")
+
+    def commit(session: Any, *statements: str) -> None:
+        for statement in statements:
+            session.cursor().execute(statement)
+        session.commit()
+
+    number = -chance.randrange(1, 2**31)  # The writing client has the positive ones.
+    creation = f"CREATE TEMPORARY TABLE {TEMPORARY_TABLE} (number INT)"
+    with contextlib.ExitStack() as stack:
+        try:
+            with site.cluster.machines.network():
+                session = stack.enter_context(contextlib.closing(database.connect(database.recipe.ADDRESS)))
+            commit(session, *settings, creation, f"INSERT INTO {TEMPORARY_TABLE} VALUES ({number})")
+        except database.errors as error:
+            raise Refused(f"cannot fill a temporary table: {error!r}") from error
+        for node in chance.sample(replicas, chance.randint(1, len(replicas))):
+            restart(node)
+        try:
+            commit(session, f"INSERT INTO numbers SELECT number FROM {TEMPORARY_TABLE}")
+        except database.errors as error:  # A preference may have moved the primary, or the only replica is not back.
+            log(f"  the copy of the temporary table is not acknowledged: {error!r}")
+        trouble.allow(MONITOR_S)
+        if chance.random() < 0.5:
+            restart(primary)
 
 
 def standby(trouble: Trouble) -> None:
@@ -287,6 +382,6 @@ def ending(trouble: Trouble, last_step: Callable[[], object]) -> Iterator[None]:
 
 FAULTS = (
     cut_power, cut_all_power, reboot, partition, cut_replication, kill_server, freeze_server, kill_worker,
-    freeze_worker,
+    freeze_worker, fence_primary, fence_replica,
 )  # fmt: skip
-ACTIONS = (switch_over, standby, roll, fill_pool)
+ACTIONS = (switch_over, pin, prefer, prefer_infinitely, standby, roll, fill_pool)
