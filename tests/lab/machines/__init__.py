@@ -8,6 +8,7 @@ layers        cached overlay layers, and the scripts that build them
 images        the images: Debian, corosync, Pacemaker, a compiler, and each release of the product
 rpms          the product's rpm, and an image with RHEL's layout; its stand-ins are in the folder rhel
 used_postgresql  a database with a history, and its archive
+newest_postgresql  an image with the newest PostgreSQL of conda-forge, in Debian's layout
 machine       a machine, and a lab of machines
 power_switch  an APC power switch for the stock fence_apc, which really cuts the machines' power
 watchdogs     stand-ins for watchdogs, which really cut the power of a machine that stops feeding its own
