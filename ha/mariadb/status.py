@@ -79,7 +79,7 @@ def ask(login: Mapping[str, str], node: str) -> Answer:
     command = [
         login["client_binary"], "--no-defaults", "--protocol=tcp", f"--host={node}", "--connect-timeout=2",
         f"--port={login['replication_port']}", f"--user={login['replication_user']}", "--batch",
-        "--default-character-set=utf8mb4", "--skip-print-query-on-error",
+        "--default-character-set=utf8mb4", "--skip-print-query-on-error", "--ssl", "--skip-ssl-verify-server-cert",
     ]  # fmt: skip
     try:
         done = subprocess.run(

@@ -20,7 +20,7 @@ STOP_SCHEDULER="IF @@event_scheduler = 'ON' THEN SET GLOBAL event_scheduler = OF
 
 # As a row, the change would also overwrite the replicas' status. Without a replica, it would wait.
 PUBLISH_EVENTS="FOR found IN (SELECT db, name, $STATUS_AS_ORIGINATOR AS published FROM mysql.event
-	WHERE $IS_UNPUBLISHED AND NOT @@read_only) DO
+	WHERE $IS_UNPUBLISHED AND NOT $IS_READ_ONLY) DO
 	IF (SELECT variable_value FROM information_schema.global_status
 		WHERE variable_name = 'Rpl_semi_sync_master_clients') > 0 THEN
 		SET binlog_format = STATEMENT;

@@ -5,11 +5,15 @@
 # every confirmed write, unless a replica has lost its relay log, which every restart discards.
 #
 # Rule. A server is complete if it holds the transactions of all servers but one, its own included. A replica that may
-# have lost a part of its relay log counts only together with its source, which had the lost transactions.
+# have lost a part of its relay log counts only together with its source, which had the lost transactions. An empty
+# server may have lost everything, so it never counts, and is promoted only at the first start.
 #
 # A list of GTIDs is separated by commas, such as 0-1-17,0-2-40. The word - stands for an empty value.
 #
 # shellcheck shell=dash  # for `local`
+
+# Stands in place of the source for a server that has no transaction, and has not caught up with a primary.
+EMPTY=@empty
 
 # Succeed if the history $1 contains each GTID of the list $2. A history has the last GTID of each domain and server.
 holds() {
@@ -28,8 +32,9 @@ holds() {
 # $2 is the number of all servers. Each further argument is one that has answered: NAME/LOST_FROM/POSITION/HISTORY.
 # The most advanced of the complete servers is chosen. Its unconfirmed transactions would otherwise end its replication.
 complete_server() {
-	local candidate="$1" needed=$(($2 - 1)) best='' most=0 each other held count counted lost_from
+	local candidate="$1" all="$2" best='' most=0 each other held count counted lost_from
 	shift 2
+	case " $*" in *" $candidate/$EMPTY/"*) is_first_start "$all" "$@" || return ;; esac
 	for each; do
 		held=' ' count=0 counted=0
 		for other; do
@@ -42,12 +47,23 @@ complete_server() {
 			lost_from=${lost_from%%/*}
 			is_among "${other%%/*}" "$held" && is_among "$lost_from" "$held-" && counted=$((counted + 1))
 		done
-		[ $counted -ge $needed ] || continue
+		# If it holds what every server has, waiting could bring nothing more.
+		[ $counted -ge $((all - 1)) ] || [ $count = "$all" ] || continue
 		if [ $count -gt $most ] || { [ $count = $most ] && [ "${each%%/*}" = "$candidate" ]; }; then
 			best=${each%%/*} most=$count
 		fi
 	done
 	[ -n "$best" ] && echo "$best"
+}
+
+# Succeed if all $1 servers have answered, and none has a transaction. The further arguments are as for complete_server.
+is_first_start() {
+	local each
+	[ $(($# - 1)) = "$1" ] || return
+	shift
+	for each; do
+		holds - "${each##*/}" || return
+	done
 }
 
 # Succeed if $1 is one of the words of $2.

@@ -20,6 +20,43 @@ forget() {
 	[ ! -e "$notes.$1" ] || rm -f "$notes.$1"
 }
 
+# Succeed if the calls with the name $1 have had the same text $3 for $2 seconds.
+is_unchanged() {
+	local now
+	IFS=. read -r now _ </proc/uptime
+	if recall "$1" && [ "${noted#* }" = "$3" ]; then
+		[ $((now - ${noted%% *})) -ge "$2" ]
+	else
+		note "$1" "$now $3"
+		return 1
+	fi
+}
+
+# Keep the text $2 under the name $1, for as long as the data lives. The server's user could plant a link in that folder.
+record() {
+	if read_record "$1" && [ "$recorded" = "$2" ]; then return 0; fi
+	erase "$1"
+	(set -C && printf '%s\n' "$2" >"$OCF_RESKEY_datadir/ha-$1") && sync "$OCF_RESKEY_datadir/ha-$1"
+}
+
+# Set `recorded` to the record with the name $1. Fail if there is none.
+read_record() {
+	{ read -r recorded <"$OCF_RESKEY_datadir/ha-$1"; } 2>/dev/null
+}
+
+erase() {
+	local name
+	for name; do
+		[ ! -e "$OCF_RESKEY_datadir/ha-$name" ] || rm -f "$OCF_RESKEY_datadir/ha-$name"
+	done
+}
+
+# Set the parameter datadir, if it is missing. Debian's newer packages put a new installation into /var/lib/mariadb.
+choose_datadir() {
+	[ -d /var/lib/mysql/mysql ] || [ ! -d /var/lib/mariadb ] || : "${OCF_RESKEY_datadir:=/var/lib/mariadb}"
+	: "${OCF_RESKEY_datadir:=/var/lib/mysql}"
+}
+
 # Succeed if the process `server_pid` is a server. After a crash, the pid may belong to another program.
 is_server() {
 	local name stat
@@ -52,17 +89,6 @@ has_crashed() {
 	[ -e "$OCF_RESKEY_datadir/ddl_recovery.log" ]
 }
 
-# Replace this shell by the command in the last argument, as the server's user. With `su`, systemd would end the login
-# session at a shutdown, before the cluster has moved the primary.
-become_user() {
-	shift $(($# - 1))
-	exec setpriv --reuid "$OCF_RESKEY_user" --regid "$OCF_RESKEY_group" --init-groups --reset-env sh -c "$1"
-}
-
-run_without_login() (
-	become_user "$@"
-)
-
 is_launched() {
 	is_server || ! start_ticks "$server_pid" >/dev/null
 }
@@ -73,7 +99,7 @@ launch() {
 	rm -f "$OCF_RESKEY_pid" "$notes".*
 	SU=run_without_login
 	mysql_common_prepare_dirs
-	become_user "exec $OCF_RESKEY_binary --defaults-file=$OCF_RESKEY_config --pid-file=$OCF_RESKEY_pid \
+	become_service "exec $OCF_RESKEY_binary --defaults-file=$OCF_RESKEY_config --pid-file=$OCF_RESKEY_pid \
 		--socket=$OCF_RESKEY_socket --datadir=$OCF_RESKEY_datadir --log-error=$OCF_RESKEY_log \
 		$OCF_RESKEY_additional_parameters $SETTINGS $1" >/dev/null 2>&1 &
 	server_pid=$!

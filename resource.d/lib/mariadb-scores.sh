@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Keeps this node's MariaDB replica connected, and sets its promotion score. Sourced by MariaDBReplication.
 #
-# Every running server has a promotion score, so the scores also show which servers to ask:
+# A score of -1 or more needs the consent of find_obstacle, as a promotion does. Every running server has a score, so
+# the scores also show which servers to ask:
 #
 #   1000       the primary
 #   100, 10    a replica that could take over; 10 if it is slow to apply transactions, or has to fetch some first
-#   -1         a sound replica that could not take over, because another one is missing or broken
-#   -2         the same, because it cannot log in to another one. It could not follow that one either
+#   -1         a sound replica that needs the primary's answer to take over, because another one is missing or broken
+#   -2         a replica that cannot log in to another one. It could not follow that one either
 #   -INFINITY  a replica that is broken, catches up, or may lack confirmed writes
 #   -1000000   the same to the cluster: a server whose start is not complete, and which no election may count
 #
@@ -72,24 +73,38 @@ why_incomplete() {
 	for each in $OCF_RESKEY_node_list; do
 		is_among "$each" "$answered" || missing="$missing $each"
 	done
-	if [ -n "$missing" ]; then
-		echo "cannot be promoted: confirmed writes may be only on a server that does not answer:$missing${refused:+; $refused}"
+	case $surveyed in
+	*" $node/$EMPTY/"*)
+		echo "this server is empty, so all others must answer and be empty too${missing:+; no answer from$missing}${refused:+; $refused}"
+		;;
+	*) if [ -n "$missing" ]; then
+		echo "confirmed writes may be only on a server that does not answer:$missing${refused:+; $refused}"
 	else
-		echo "cannot be promoted: this server has transactions that conflict with those of the others"
+		echo "this server has transactions that conflict with those of the others"
+	fi ;;
+	esac
+}
+
+# Decide whether this node's server may be promoted, by the last `tally`. If not, set `problem` and succeed.
+# Otherwise `best` is the server from which it has to catch up.
+find_obstacle() {
+	[ -z "$own_state" ] || load "$own_state"
+	if find_handicap; then
+		return 0
+	elif ! is_complete; then
+		problem=$(why_incomplete)
+	elif [ "$best" != "$node" ] && was_stuck; then
+		problem="it cannot fetch what $best has more; let another server take over"
+	elif read_record new && ! { is_first_start "$servers" $surveyed && compare_tables "$answered"; }; then
+		problem="it has joined without a copy of the data, and $lacking"
+	else
+		return 1
 	fi
 }
 
 # Succeed if this node's replica, which was inspected last, has had work for SLOW_REPLICA_S and applied none of it.
 is_stalled() {
-	local now
-	! is_drained || return
-	IFS=. read -r now _ </proc/uptime
-	if recall applied && [ "${noted#* }" = "$applied" ]; then
-		[ $((now - ${noted%% *})) -ge $SLOW_REPLICA_S ]
-	else
-		note applied "$now $applied"
-		return 1
-	fi
+	! is_drained && is_unchanged applied $SLOW_REPLICA_S "$applied"
 }
 
 # Find out why this node's server cannot be promoted, whatever the others have.
@@ -129,11 +144,10 @@ END
 
 # Rate this node's replica, which was inspected last, by a rehearsal of the election without the primary on node $1.
 rate_sound_replica() {
-	local own="$loaded" each answers others of_primary score=100 lacks='could not take over'
-	if find_handicap; then
-		degraded -INFINITY "$lacks: $problem"
-		return
-	elif is_stalled; then
+	local own="$loaded" each answers others of_primary best needs='' score=100 lacks='could not take over'
+	erase stuck primary sole-copy
+	compare_tables "$1"
+	if is_stalled; then
 		degraded -INFINITY "$lacks: it has applied nothing for $SLOW_REPLICA_S s; see SHOW PROCESSLIST on $node"
 		return
 	fi
@@ -154,15 +168,21 @@ END
 	fi
 	tally "$own$NEWLINE$others"
 	for each in $unfit $cut_off; do
-		[ "$each" != "$1" ] || continue
-		degraded -1 "$lacks: a failover needs the server on $each too, which is not ready"
-		return
+		[ "$each" = "$1" ] || : "${needs:=a failover needs the server on $each too, which is not ready}"
 	done
-	# If another replica has been promoted meanwhile, the next monitor has the facts.
-	[ -n "$primary" ] || complete_server "$node" "$servers" $surveyed >/dev/null || {
-		degraded -1 "$lacks: another replica may lack confirmed writes, or has conflicting ones"
-		return
-	}
+	if [ -n "$needs" ] || find_obstacle; then
+		# If another replica has been promoted meanwhile, the next monitor has the facts.
+		[ -n "$primary" ] || : "${needs:=another replica may lack confirmed writes, or has conflicting ones}"
+		# In a switchover the primary answers too, and has at least what this replica has.
+		tally "$own$NEWLINE$1 ${own#* }$NEWLINE$others"
+		if find_obstacle; then
+			degraded -INFINITY "$lacks: $problem"
+			return
+		elif [ -n "$needs" ]; then
+			degraded -1 "$lacks: $needs"
+			return
+		fi
+	fi
 	set_score $score
 	# Until the primary has its score, the cluster is still changing roles, and would wait for these further checks.
 	{ [ "$1" = "$promoted" ] && find_lesser_problem "$own" "$of_primary"; } || return $OCF_SUCCESS
@@ -185,6 +205,7 @@ find_lesser_problem() {
 
 # Connect this node's replica, which was inspected last, to the primary if necessary, and rate it.
 tend_replica() {
+	local own_position="$applied"
 	if [ "$source" = "$promoted" ] && is_replicating && [ "$marked" = 0 ]; then
 		rate_sound_replica "$promoted"
 		return
@@ -198,10 +219,14 @@ tend_replica() {
 		rate_without_primary
 		return
 	}
+	if find_sole_writes "$own_position"; then
+		degraded -INFINITY "could not take over: $problem"
+		return
+	fi
 	if [ "$source" != "$primary" ] || needs_new_connection; then
 		follow "$node" "$primary"
 	fi
-	if unmark_when_caught_up "$node" "$primary_position"; then
+	if has_rejoined; then
 		inspect "$node" || {
 			report_silence
 			return
@@ -210,18 +235,25 @@ tend_replica() {
 	elif find_invalid_password || find_handicap; then
 		degraded -INFINITY "could not take over: $problem"
 	elif is_stuck; then
+		record stuck "$applied"
 		[ "$apply_error" = 0 ] && apply_error=$receive_error
 		degraded -INFINITY "replication has stopped with error $apply_error; to replace the data, run on $node: ha-mariadb copy"
 	elif is_replicating; then
 		degraded -INFINITY "could not take over: it is still catching up with $primary"
 	else
-		degraded -INFINITY "replication cannot connect to $primary (error $receive_error); see $OCF_RESKEY_log"
+		degraded -INFINITY "replication cannot connect to $primary (error $receive_error): $(connection_error)"
 	fi
 }
 
-# With error 1045, the server still uses a former password.
+has_rejoined() {
+	unmark_when_caught_up "$node" "$primary_position" || {
+		is_stuck && ! was_stuck && skip_harmless_statements && unmark_when_caught_up "$node" "$primary_position"
+	}
+}
+
+# With error 1045, the server still uses a former password, and with 2026 former options for TLS.
 needs_new_connection() {
-	! is_stuck && { [ "$receiving" = No ] || [ "$applying" = No ] || [ "$receive_error" = 1045 ]; }
+	! is_stuck && { [ "$receiving" = No ] || [ "$applying" = No ] || is_among "$receive_error" '1045 2026'; }
 }
 
 # Sets `best` to the server from which this node's would catch up.
@@ -229,37 +261,30 @@ is_complete() {
 	best=$(complete_server "$node" "$servers" $surveyed)
 }
 
-is_promotable() {
+has_enough_answers() {
 	read_scores
 	survey
 	is_complete || { sleep 0.5 && false; }
 }
 
 rate_without_primary() {
-	local best score=100 own_position="$applied"
-	if find_handicap; then
-		degraded -INFINITY "cannot be promoted: $problem"
-		return
-	fi
+	local best score=100 unreached=''
 	! is_stalled || score=10
 	if [ -n "$promoted" ] && ! is_among "$promoted" "$answered"; then
 		# The primary may be lost, and then the score must allow the failover.
-		if ! is_complete; then score=-INFINITY; elif [ "$best" != "$node" ]; then score=10; fi
-		degraded $score "cannot log in to the primary on $promoted; check its port $OCF_RESKEY_replication_port and the password"
+		unreached="cannot log in to the primary on $promoted; check its port $OCF_RESKEY_replication_port and the password"
+	else
+		# While the I/O thread runs, this keeps the relay log.
+		if [ "$applying" = No ] && [ "$receiving" != No ] && ! is_stuck; then
+			sql "$node" 'START SLAVE SQL_THREAD'
+		fi
+		# The other servers may be starting too.
+		await 3 has_enough_answers
+	fi
+	if find_obstacle; then
+		degraded -INFINITY "cannot be promoted: $problem${unreached:+; $unreached}"
 		return
 	fi
-	# While the I/O thread runs, this keeps the relay log.
-	if [ "$applying" = No ] && [ "$receiving" != No ] && ! is_stuck; then
-		sql "$node" 'START SLAVE SQL_THREAD'
-	fi
-	# The other servers may be starting too.
-	if ! await 3 is_promotable; then
-		degraded -INFINITY "$(why_incomplete)"
-	elif [ "$best" = "$node" ]; then
-		set_score $score
-	elif [ "$(cat "$refused_position" 2>/dev/null)" = "$own_position" ]; then
-		degraded -INFINITY "cannot be promoted: the binary log of $best lacks its position; let another server take over"
-	else
-		set_score 10
-	fi
+	[ "$best" = "$node" ] || score=10
+	if [ -n "$unreached" ]; then degraded $score "$unreached"; else set_score $score; fi
 }

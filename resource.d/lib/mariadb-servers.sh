@@ -14,7 +14,18 @@ MAY_HAVE_LOST=rpl_semi_sync_slave_delay_master
 SETTINGS="--read-only --skip-slave-start --log-slave-updates --gtid-strict-mode --slave-net-timeout=10 \
 --sync-binlog=1 --sync-master-info=1 --innodb-flush-log-at-trx-commit=1 --$MAY_HAVE_LOST --event-scheduler=OFF \
 --rpl-semi-sync-master-enabled=OFF --rpl-semi-sync-master-timeout=$FOREVER_MS --rpl-semi-sync-master-wait-no-slave \
---rpl-semi-sync-master-wait-point=AFTER_SYNC --rpl-semi-sync-slave-enabled --rpl-semi-sync-slave-kill-conn-timeout=1"
+--rpl-semi-sync-master-wait-point=AFTER_SYNC --rpl-semi-sync-slave-enabled --rpl-semi-sync-slave-kill-conn-timeout=1 \
+--binlog-format=ROW --loose-slave-connections-needed-for-purge=0"
+# From MariaDB 12, the variable is a word.
+IS_READ_ONLY="(CONCAT(@@read_only) NOT IN ('0', 'OFF'))"
+# A monitor restores these settings in a running server. Without rows, a client's temporary tables would also live in
+# the replicas' memory, which a restart discards. From MariaDB 11.4, a server without replicas would purge no binary log.
+# The strict mode is off from skip_harmless_statements until the replica has applied a transaction.
+IS_SKIPPING="($IS_READ_ONLY AND @@gtid_current_pos <> @@gtid_slave_pos)"
+IS_ADJUSTED="@@global.binlog_format = 'ROW' AND (@@gtid_strict_mode OR $IS_SKIPPING)
+	/*M!110401 AND @@slave_connections_needed_for_purge = 0 */"
+ADJUST="SET GLOBAL binlog_format = ROW, GLOBAL gtid_strict_mode = @@gtid_strict_mode OR NOT $IS_SKIPPING
+	/*M!110401 , GLOBAL slave_connections_needed_for_purge = 0 */"
 # They override the defaults that are meant for applications.
 SESSION_SETTINGS="sql_mode = '', autocommit = 1, max_statement_time = 0, sql_select_limit = ~0, sql_big_selects = 1,
 	sql_safe_updates = 0"
@@ -32,16 +43,21 @@ await() {
 	done
 }
 
+# The timeout of uutils looks at its child only every 100 ms. Systems that have it keep GNU's under this name.
+timeout=timeout
+! command -v gnutimeout >/dev/null || timeout=gnutimeout
+
 # Run the statements $2 on the server of node $1. The password appears on no command line.
 # While this node's server refuses root, the account for replication can still read its state and connect it.
+# TCP is encrypted if the server offers TLS. Its certificate is meant for applications, so it is not verified.
 sql() {
-	local login="--socket=$OCF_RESKEY_socket --user=root" password=''
+	local login="--socket=$OCF_RESKEY_socket --user=root --skip-ssl" password=''
 	if [ "$1" != "$node" ] || [ -n "$root_refusal" ]; then
 		login="--protocol=tcp --host=$1 --port=$OCF_RESKEY_replication_port --user=$OCF_RESKEY_replication_user"
-		login="$login --connect-timeout=2" password=$OCF_RESKEY_replication_passwd
+		login="$login --connect-timeout=2 --ssl --skip-ssl-verify-server-cert" password=$OCF_RESKEY_replication_passwd
 	fi
-	MYSQL_PWD=$password timeout "$sql_timeout_s" "$OCF_RESKEY_client_binary" --no-defaults $login --batch --unbuffered \
-		--default-character-set=utf8mb4 --binary-mode --delimiter=// --skip-print-query-on-error <<END
+	MYSQL_PWD=$password $timeout "$sql_timeout_s" "$OCF_RESKEY_client_binary" --no-defaults $login --batch --unbuffered \
+		--quick --default-character-set=utf8mb4 --binary-mode --delimiter=// --skip-print-query-on-error <<END
 SET $SESSION_SETTINGS//
 $2
 END
@@ -49,13 +65,14 @@ END
 sql_timeout_s=10 root_refusal=''
 
 # Set `refusal` and succeed if the client's message $1 shows that a server has refused the login, and so is alive.
-# The client's own errors have numbers from 2000, and the error of a statement names its line.
+# The client's own errors have numbers from 2000, of which 2026 is a failed TLS handshake. The error of a statement
+# names its line.
 is_refusal() {
 	refusal=''
 	case $1 in
 	*"$TABLE_FULL"*) refusal=$TABLE_FULL ;;
 	'ERROR 1053 '* | 'ERROR '????' ('?????') at line '*) ;;
-	'ERROR '[134]???[\ :]*) refusal=${1#*: } ;;
+	'ERROR '[134]???[\ :]* | 'ERROR 2026'[\ :]*) refusal=${1#*: } ;;
 	'ERROR 2002 '*'cannot be verified: '*) refusal=${1#*verified: * - } ;;
 	esac
 	[ -n "$refusal" ]
@@ -68,7 +85,7 @@ kill_threads() {
 
 # Ends a replica's clients if it waits for their locks, as during a dump. Such a replica can neither catch up nor
 # change its source. MariaDB does not show who has a lock. The agent's own sessions are short, and have no database.
-RELEASE_LOCKS="IF @@read_only AND EXISTS (SELECT 1 FROM information_schema.processlist WHERE user = 'system user'
+RELEASE_LOCKS="IF $IS_READ_ONLY AND EXISTS (SELECT 1 FROM information_schema.processlist WHERE user = 'system user'
 	AND (state LIKE 'Waiting for % lock'
 		OR id IN (SELECT trx_mysql_thread_id FROM information_schema.innodb_trx WHERE trx_state = 'LOCK WAIT'))) THEN
 	$(kill_threads "id <> CONNECTION_ID() AND user <> 'system user' AND command <> 'Binlog Dump'
@@ -115,19 +132,20 @@ drop_silent_replicas() {
 # NAME failed MESSAGE, and fail.
 state_of() {
 	sql "$1" "$2 SHOW SLAVE STATUS; SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_master_%'; SHOW GRANTS;
-		SELECT NOT @@read_only AS writable, @@$MAY_HAVE_LOST AS marked, @@gtid_current_pos AS applied,
+		SELECT NOT $IS_READ_ONLY AS writable, @@$MAY_HAVE_LOST AS marked, @@gtid_current_pos AS applied,
 		@@gtid_binlog_state AS logged, @@log_bin AND @@log_slave_updates AND @@rpl_semi_sync_slave_enabled
 		AND @@rpl_semi_sync_master_timeout >= $FOREVER_MS AND @@rpl_semi_sync_master_wait_no_slave
-		AND (@@read_only OR @@rpl_semi_sync_master_enabled) AS safe, @@event_scheduler AS scheduler, @@server_id AS id,
+		AND ($IS_READ_ONLY OR @@rpl_semi_sync_master_enabled) AS safe, @@event_scheduler AS scheduler, @@server_id AS id,
+		$IS_ADJUSTED AS adjusted,
 		@@sync_binlog = 1 AND @@innodb_flush_log_at_trx_commit IN (1, 3) AS durable, @@log_bin_basename AS log;
 		$3" 2>&1 | awk -F '\t' -v line="$1" '
-		/^(ERROR|timeout:) / { error = $0; print >"/dev/stderr"; next }
+		/^(ERROR|(gnu)?timeout:) / { error = $0; print >"/dev/stderr"; next }
 		/^GRANT .* ON \*\.\* / {
 			if (/ALL PRIVILEGES|REPLICATION SLAVE(,| ON)/) may_read = 1
 			if (/ALL PRIVILEGES|SUPER|REPLICATION SLAVE ADMIN/) may_connect = 1
 		}
 		/^Rpl_semi_sync_master_/ { values[substr($1, 22)] = $2; next }
-		/^(Slave_IO_State|writable|unpublished)\t/ { columns = split($0, names); next }
+		/^(Slave_IO_State|writable|unpublished|senders)(\t|$)/ { columns = split($0, names); next }
 		NF == columns { for (i = 1; i <= NF; i++) values[names[i]] = $i; columns = 0 }
 		END {
 			if (!("safe" in values)) { print line, "failed", error; exit 1 }
@@ -138,7 +156,7 @@ state_of() {
 			values["undecided"] += 0
 			count = split("writable safe marked applied logged clients Master_Host Slave_IO_Running Slave_SQL_Running " \
 				"Gtid_IO_Pos Last_IO_Errno Last_SQL_Errno Seconds_Behind_Master wait_sessions yes_tx scheduler id " \
-				"durable filtered granted unpublished undecided log", wanted, " ")
+				"durable filtered granted unpublished undecided adjusted senders log", wanted, " ")
 			for (i = 1; i <= count; i++) line = line " " (values[wanted[i]] == "" ? "-" : values[wanted[i]])
 			print line
 		}'
@@ -158,7 +176,7 @@ load() {
 	loaded=$1
 	read -r server writable safe marked applied logged replicas source receiving applying received receive_error \
 		apply_error behind_s waiting confirmed scheduler server_id durable filtered granted unpublished undecided \
-		binary_log <<END
+		adjusted senders binary_log <<END
 $1
 END
 }
@@ -193,10 +211,11 @@ survey() {
 }
 
 # Read the lines $1 of state_of. Sets `answered`, `surveyed` for complete_server, `refused` to why a server has refused
-# the login, and for a server that takes writes `primary` and `primary_position`.
+# the login, `own_state` to this node's line, and for a server that takes writes `primary`, `primary_position` and
+# `primary_history`.
 tally() {
 	local line lost_from position
-	answered='' surveyed='' refused='' primary=''
+	answered='' surveyed='' refused='' primary='' own_state=''
 	while read -r line && [ -n "$line" ]; do
 		load "$line" || {
 			[ -z "$refusal" ] || refused=$(why_no_login "$server")
@@ -205,8 +224,10 @@ tally() {
 		lost_from=- position=$applied
 		[ "$marked" = 0 ] || lost_from=$source
 		if [ "$applying" = Yes ]; then position=$applied,$received; else is_drained || lost_from=$source; fi
+		[ "$marked $applied $logged" != '1 - -' ] || lost_from=$EMPTY
+		[ "$server" != "$node" ] || own_state=$line
 		answered="$answered $server" surveyed="$surveyed $server/$lost_from/$position/$position,$logged"
-		[ "$writable" = 0 ] || primary=$server primary_position=$applied
+		[ "$writable" = 0 ] || primary=$server primary_position=$applied primary_history=$applied,$logged
 	done <<END
 $1
 END
@@ -218,7 +239,8 @@ find_invalid_password() {
 	problem="invalid replication_passwd: MariaDB replicates only with a password of at most $MAX_PASSWORD_BYTES bytes"
 }
 
-# Make the server of node $1 replicate from node $2. That discards its relay log.
+# Make the server of node $1 replicate from node $2, after its current position or the kind $3. That discards its relay
+# log. As in `sql`, the connection is encrypted if the source offers TLS.
 follow() {
 	local password
 	! find_invalid_password && inspect "$1" "$STOP_RECEIVING" || return
@@ -228,8 +250,16 @@ follow() {
 	sql "$1" "SET NAMES utf8mb3//
 		SET GLOBAL $MAY_HAVE_LOST = $marked; STOP SLAVE;
 		CHANGE MASTER TO MASTER_HOST = '$2', MASTER_PORT = $OCF_RESKEY_replication_port, MASTER_CONNECT_RETRY = 1,
-		MASTER_USER = '$OCF_RESKEY_replication_user', MASTER_PASSWORD = '$password', MASTER_USE_GTID = current_pos;
+		MASTER_USER = '$OCF_RESKEY_replication_user', MASTER_PASSWORD = '$password',
+		MASTER_SSL = 1, MASTER_SSL_VERIFY_SERVER_CERT = 0, MASTER_USE_GTID = ${3:-current_pos};
 		START SLAVE"
+}
+
+# Print why this node's replica cannot connect.
+connection_error() {
+	sql "$node" 'SHOW SLAVE STATUS' | awk -F '\t' '
+		NR == 1 { for (i = 1; i <= NF; i++) if ($i == "Last_IO_Error") column = i }
+		NR == 2 && column { sub(/.* message: /, "", $column); print $column }'
 }
 
 has_caught_up_or_failed() {

@@ -32,19 +32,21 @@ has_confirmed_more_than() {
 	! inspect "$node" || [ "$waiting" = 0 ] || [ "$confirmed" != "$1" ]
 }
 
-# Find out why the primary, which was inspected last, cannot commit.
+# Find out why the primary, which was inspected last, cannot commit. Leaves the note `waiting` for find_hang.
 find_outage() {
+	problem=''
 	if is_disk_full; then
 		problem="the disk of $full is full, so writes wait or fail"
+		waiting=0
 	elif is_probe; then
 		return 1
 	elif [ "$replicas" = 0 ] && ! await 1 has_replica; then
 		problem="no replica is connected, so no write is confirmed"
 	elif [ "$waiting" != 0 ] && ! await 2 has_confirmed_more_than "$confirmed"; then
 		problem="no replica answers, so no write is confirmed"
-	else
-		return 1
 	fi
+	if [ -n "$problem" ] && [ "$waiting" != 0 ]; then note waiting "$applied"; else forget waiting && forget hang; fi
+	[ -n "$problem" ]
 }
 
 # Examine this node's server, which was inspected last, in either role.
