@@ -76,8 +76,12 @@ last_change_in() {
 # They get a GTID in spite of read_only, and the strict mode then refuses the primary's GTID with the same number.
 skip_harmless_statements() {
 	local file last=''
+	if holds "$primary_history" "$applied"; then
+		# The primary has skipped such statements as a replica, so the numbers in its own binary log are out of order.
+		[ "$apply_error" = 1950 ] && sql "$node" 'SET GLOBAL gtid_strict_mode = OFF; START SLAVE SQL_THREAD'
+		return
+	fi
 	case $applied in *,*) return 1 ;; *-"$server_id"-*) ;; *) return 1 ;; esac
-	! holds "$primary_history" "$applied" || return
 	for file in $(sql "$node" 'SHOW BINARY LOGS' | awk 'NR > 1 { files = $1 " " files } END { print files }'); do
 		last=$(last_change_in "$file") || return
 		[ -z "$last" ] || break

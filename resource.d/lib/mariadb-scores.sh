@@ -73,16 +73,14 @@ why_incomplete() {
 	for each in $OCF_RESKEY_node_list; do
 		is_among "$each" "$answered" || missing="$missing $each"
 	done
-	case $surveyed in
-	*" $node/$EMPTY/"*)
-		echo "this server is empty, so all others must answer and be empty too${missing:+; no answer from$missing}${refused:+; $refused}"
-		;;
-	*) if [ -n "$missing" ]; then
+	if [ "${surveyed#*" $node/$EMPTY/"}" != "$surveyed" ]; then
+		missing="${missing:+; no answer from$missing}${refused:+; $refused}"
+		echo "this server is empty, so all others must answer and be empty too$missing"
+	elif [ -n "$missing" ]; then
 		echo "confirmed writes may be only on a server that does not answer:$missing${refused:+; $refused}"
 	else
 		echo "this server has transactions that conflict with those of the others"
-	fi ;;
-	esac
+	fi
 }
 
 # Decide whether this node's server may be promoted, by the last `tally`. If not, set `problem` and succeed.
@@ -96,7 +94,7 @@ find_obstacle() {
 	elif [ "$best" != "$node" ] && was_stuck; then
 		problem="it cannot fetch what $best has more; let another server take over"
 	elif read_record new && ! { is_first_start "$servers" $surveyed && compare_tables "$answered"; }; then
-		problem="it has joined without a copy of the data, and $lacking"
+		problem="it may be an incomplete copy: $lacking"
 	else
 		return 1
 	fi
