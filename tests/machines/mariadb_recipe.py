@@ -34,8 +34,7 @@ ALTER USER root@localhost IDENTIFIED VIA unix_socket OR mysql_native_password US
 
 
 def servers() -> Image:
-    """Return Debian with the servers' packages. MariaDB starts at boot, as after its installation."""
-    return images.with_packages(images.debian("12"), "mariadb-server", "mariadb-backup")
+    return images.mariadb()
 
 
 def between(heading: str, until: str) -> list[Block]:
@@ -77,7 +76,7 @@ def service(_: Cluster | None = None) -> MariaDB:
 
 
 def query(cluster: Cluster, node: str, sql: str, *, check: bool = True) -> str:
-    return cluster[node].run(["mariadb", "--no-defaults", "-BNe", sql], check=check).stdout.strip()
+    return cluster[node].run(["mariadb", "--no-defaults", "--skip-ssl", "-BNe", sql], check=check).stdout.strip()
 
 
 def primaries(cluster: Cluster) -> list[str]:

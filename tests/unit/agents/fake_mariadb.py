@@ -16,6 +16,7 @@ for word; do case $word in --host=*) login=${word#*=} ;; esac; done
 case $(tee -a statements) in
 *information_schema.tables*) exit 0 ;;
 *'SHOW MASTER STATUS'*) exec cat master-status ;;
+*innodb_sys_tables*) exec cat "tables-$login" ;;
 esac
 cat "answer-$login"
 ! grep -q ^ERROR "answer-$login"
@@ -28,13 +29,19 @@ case $* in
 *--update*) echo "${3#*=}" >score-n2 ;;
 esac
 """
+OTHER_TOOLS = {
+    "crm_node": "echo n1 n2 n3",
+    "getent": '#!/bin/sh\nshift; for host; do echo "$host STREAM"; done | sed s/^n/192.0.2./',
+}
 GRANTS = "REPLICATION SLAVE, REPLICATION SLAVE ADMIN"
 DENIED = "ERROR 1045 (28000): Access denied for user"
 FULL = "ERROR 1040 (08004): Too many connections"
 SILENT = "ERROR 2002 (HY000): Can't connect to server"
 
 
-def answer(number: int, *, grants: str = GRANTS, clients: int = 2, waiting: int = 0, **changes: object) -> str:
+def answer(
+    number: int, *, grants: str = GRANTS, clients: int = 2, waiting: int = 0, senders: str = "NULL", **changes: object
+) -> str:
     """Return the client's output for the state of a server. It is a sound replica of n1, unless it is `writable`."""
     replica = {
         "Slave_IO_State": "", "Master_Host": "n1", "Slave_IO_Running": "Yes", "Slave_SQL_Running": "Yes",
@@ -43,7 +50,7 @@ def answer(number: int, *, grants: str = GRANTS, clients: int = 2, waiting: int 
     }  # fmt: skip
     variables = {
         "writable": 0, "marked": 0, "applied": "0-1-9", "logged": "0-1-9", "safe": 1, "scheduler": "OFF", "id": number,
-        "durable": 1, "log": "NULL",
+        "durable": 1, "adjusted": 1, "log": "NULL",
     }  # fmt: skip
     assert changes.keys() <= {*replica, *variables}
 
@@ -52,6 +59,7 @@ def answer(number: int, *, grants: str = GRANTS, clients: int = 2, waiting: int 
 
     counters = {"clients": clients, "wait_sessions": waiting, "yes_tx": 9}
     lines = [
+        *(["senders", senders] if changes.get("writable") else []),
         *([] if changes.get("writable") else table(replica)),
         *(f"Rpl_semi_sync_master_{name}\t{value}" for name, value in counters.items()),
         f"GRANT {grants} ON *.* TO `replication`@`%`",
@@ -65,7 +73,7 @@ class Servers:
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
-        for name, text in {"client": CLIENT, "attrd_updater": ATTRD_UPDATER, "crm_node": "echo n1 n2 n3"}.items():
+        for name, text in {"client": CLIENT, "attrd_updater": ATTRD_UPDATER, **OTHER_TOOLS}.items():
             (folder / name).write_text(text)
             (folder / name).chmod(0o755)
         self.program = folder / "mariadbd"
@@ -78,6 +86,7 @@ class Servers:
             datadir=str(folder), CRM_meta_interval="5000",
         )  # fmt: skip
         self.agent.environment["HA_SBIN_DIR"] = str(folder)
+        self.agent.environment["PATH"] = f"{folder}:{self.agent.environment['PATH']}"
         self.set_answers(n1=answer(1, writable=1), n2=answer(2), n3=answer(3))
         self.set_scores(n1="1000", n2="100", n3="100")
         self.set_binlog_filters("", "")
@@ -90,6 +99,16 @@ class Servers:
         """Set what each node's server answers. That of n2 gives root the same answer, unless `root` has another."""
         for login, text in (({"root": answers["n2"]} if "n2" in answers else {}) | answers).items():
             (self.folder / f"answer-{login}").write_text(f"{text}\n")
+
+    def set_tables(self, **tables: str) -> None:
+        """Set the InnoDB tables of each login's server, such as shop/orders."""
+        for login, names in tables.items():
+            (self.folder / f"tables-{login}").write_text("\n".join(["name", *names.split(), ""]))
+
+    def age_note(self, name: str, seconds: int) -> None:
+        (note,) = self.folder.glob(f"n2/*.{name}")
+        pid, since, text = note.read_text().split()
+        note.write_text(f"{pid} {int(since) - seconds} {text}\n")
 
     def set_scores(self, **scores: str) -> None:
         for node, score in scores.items():

@@ -11,6 +11,8 @@ import pytest
 
 from tests.unit.agents.test_shipped_agents import RESOURCES, Agent
 
+STOCK_LIBRARY = Path("/usr/lib/ocf/lib/heartbeat/mysql-common.sh")
+
 
 def call(*words: str) -> subprocess.CompletedProcess[str]:
     line = ["sh", "-c", '. "$0" && "$@"', RESOURCES / "lib/mariadb-gtids.sh", *words]
@@ -44,8 +46,15 @@ def test_a_history_holds_only_its_own_transactions(history: str, wanted: str, is
 
 STALE, NEW = "0-1-105", "0-1-100,0-2-102"
 """n1 was lost with five unconfirmed transactions, and n2 has written two since."""
+EMPTY = {name: server(name, "-", "@empty") for name in ("n1", "n2", "n3")}
 CASES = {
-    "new installations": ([server("n1", "-"), server("n2", "-"), server("n3", "-")], "n2"),
+    "new installations": (list(EMPTY.values()), "n2"),
+    "a new installation is missing": ([EMPTY["n2"], EMPTY["n3"]], ""),
+    "replicas of a primary that has never written": ([server("n2", "-"), server("n3", "-")], "n2"),
+    "this one is reinstalled": ([server("n1", "0-1-9"), EMPTY["n2"], server("n3", "0-1-9")], ""),
+    "a reinstalled server is no second copy": ([server("n2", "0-1-9"), EMPTY["n3"]], ""),
+    "both others are reinstalled": ([EMPTY["n1"], server("n2", "0-1-9"), EMPTY["n3"]], "n2"),
+    "a reinstalled server settles no conflict": ([server("n1", NEW), server("n2", STALE), EMPTY["n3"]], ""),
     "equal replicas": ([server("n3", "0-1-9"), server("n2", "0-1-9")], "n2"),
     "the other replica is ahead": ([server("n2", "0-1-9"), server("n3", "0-1-10")], "n3"),
     "the other replica is behind": ([server("n2", "0-1-9"), server("n3", "0-1-8")], "n2"),
@@ -95,6 +104,50 @@ def test_invalid_parameters_are_named(tmp_path: Path, parameters: dict[str, str]
     assert reason in agent.reason
 
 
+@pytest.mark.skipif(not STOCK_LIBRARY.exists(), reason="needs the package resource-agents")
+@pytest.mark.parametrize(
+    ("version", "least"),
+    [("10.6.18", "10.6.19"), ("10.11.6", "10.11.9"), ("11.4.2", "11.4.3"), ("10.11.14", ""), ("12.1.2", "")],
+)
+def test_the_validation_refuses_a_version_that_is_known_not_to_work(tmp_path: Path, version: str, least: str) -> None:
+    program = tmp_path / "mariadbd"
+    program.write_text(f"#!/bin/sh\necho 'mariadbd  Ver {version}-MariaDB-0+deb12u1 for debian-linux-gnu'\n")
+    program.chmod(0o755)
+    files = {"binary": str(program), "client_binary": "true", "config": str(program), "datadir": str(tmp_path)}
+    logins = {"replication_passwd": "secret", "user": "root", "group": "root"}
+    agent = Agent(tmp_path, "ocf/heartbeat", "MariaDBReplication", node_list="n1 n2", **files, **logins)
+    assert agent("validate-all") == (5 if least else 0)
+    assert (f"install {least} or later" in agent.reason) == bool(least)
+
+
+def test_the_server_gets_the_surroundings_of_its_unit_and_nothing_of_the_agent(tmp_path: Path) -> None:
+    (tmp_path / "file").write_text('# a comment\nFROM_FILE="it\'s $HOME"\n')
+    unit = f"""LoadState=loaded
+UMask=0027
+OOMScoreAdjust=321
+LimitNOFILE=777
+Environment=TZ=UTC "WORDS=a b"
+EnvironmentFiles={tmp_path}/file (ignore_errors=yes)
+EnvironmentFiles={tmp_path}/absent (ignore_errors=yes)"""
+    tools = {
+        "systemctl": f"[ $1 = show ] && echo '{unit}' || echo LANG=C.UTF-8",
+        "setpriv": 'while [ $# != 0 ] && [ "$1" != env ]; do shift; done; exec "$@"',
+    }
+    for name, text in tools.items():
+        (tmp_path / name).write_text(f"#!/bin/sh\n{text}\n")
+        (tmp_path / name).chmod(0o755)
+    server = "umask; ulimit -n; cat /proc/self/oom_score_adj; env"
+    line = ["sh", "-c", '. "$0" && become_service "$1"', RESOURCES / "lib/mariadb-service.sh", server]
+    own = {"PATH": f"{tmp_path}:/usr/bin:/bin", "OCF_RESKEY_user": "root", "OCF_RESKEY_replication_passwd": "secret"}
+    umask, files, oom_score, *variables = subprocess.check_output(line, env=own, text=True).splitlines()
+    assert (umask, files, oom_score) == ("0027", "777", "321")
+    environment = dict(each.split("=", 1) for each in variables)
+    assert environment.pop("PATH").startswith("/usr/local/sbin:/usr/local/bin:")
+    expected = {"LANG": "C.UTF-8", "TZ": "UTC", "WORDS": "a b", "FROM_FILE": "it's $HOME", "USER": "root", "PWD": "/"}
+    assert expected.items() <= environment.items()
+    assert environment.keys() - expected.keys() == {"HOME", "LOGNAME", "SHELL"}
+
+
 def test_a_probe_without_a_server_needs_no_program(tmp_path: Path) -> None:
     agent = Agent(tmp_path, "ocf/heartbeat", "MariaDBReplication", pid=str(tmp_path / "pid"), client_binary="none")
     assert agent("monitor") == 7
@@ -103,7 +156,7 @@ def test_a_probe_without_a_server_needs_no_program(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("words", "code"), [("", 2), ("cpy", 2), ("copy a b", 2), ("copy --force", 2), ("--help", 0), ("copy --help", 0)]
+    ("words", "code"), [("", 2), ("cpy", 2), ("copy a b", 2), ("copy --forse", 2), ("--help", 0), ("copy --help", 0)]
 )
 def test_the_command_only_prints_its_usage_for_other_words(words: str, code: int) -> None:
     done = subprocess.run([RESOURCES / "lib/mariadb", *words.split()], capture_output=True, text=True, check=False)

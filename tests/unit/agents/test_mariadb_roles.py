@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import contextlib
+import shutil
 import signal
 from collections.abc import Iterator
 from pathlib import Path
@@ -12,7 +13,9 @@ import pytest
 
 from tests.unit.agents.fake_mariadb import DENIED, FULL, SILENT, Servers, answer
 
-PROMOTED, DEGRADED, DEGRADED_PROMOTED = 8, 190, 191
+PROMOTED, FAILED_PROMOTED, DEGRADED, DEGRADED_PROMOTED = 8, 9, 190, 191
+NO_HISTORY = {"applied": "", "logged": "", "Gtid_IO_Pos": "", "Master_Host": "", "marked": 1}
+OWN_SENDERS = "8/replication@192.0.2.1,7/replication@192.0.2.3"
 
 
 @pytest.fixture
@@ -37,6 +40,7 @@ REPLICAS = {
     "the other has crashed": ({"n3": answer(3, marked=1)}, {}, "-1", "may lack confirmed writes"),
     "the other refuses": ({"n3": DENIED}, {}, "-2", "on n3 as replication: Access denied"),
     "the other is full": ({"n3": FULL}, {}, "-2", "Too many connections"),
+    "the other fails the handshake": ({"n3": "ERROR 2026 (HY000): TLS/SSL error: no cipher"}, {}, "-2", "no cipher"),
     "the other is silent": ({"n3": SILENT}, {}, "-2", "does not answer"),
     "a privilege is revoked": ({"n3": answer(3, grants="REPLICATION SLAVE ADMIN")}, {}, "-2", "lacks REPLICATION"),
     "equal ids": ({"n3": answer(2)}, {}, "-2", "same server_id"),
@@ -60,9 +64,7 @@ def test_a_replica_has_a_positive_score_only_if_it_could_take_over(
 def test_a_replica_that_applies_nothing_could_not_take_over(servers: Servers) -> None:
     servers.set_answers(n2=answer(2, Gtid_IO_Pos="0-1-12"))
     assert servers.agent("monitor") == 0
-    (note,) = servers.folder.glob("n2/*.applied")
-    pid, since, position = note.read_text().split()
-    note.write_text(f"{pid} {int(since) - 10} {position}\n")
+    servers.age_note("applied", 10)
     assert (servers.agent("monitor"), servers.score()) == (DEGRADED, "-INFINITY")
     assert "applied nothing" in servers.agent.reason
     servers.set_answers(n2=answer(2, Gtid_IO_Pos="0-1-12", applied="0-1-10"))
@@ -115,7 +117,10 @@ def test_a_server_that_lacks_writes_is_chosen_last_and_never_again_once_it_canno
     assert servers.agent("promote") == 1
     servers.set_answers(n2=answer(2, **behind))
     assert (servers.agent("monitor"), servers.score()) == (DEGRADED, "-INFINITY")
-    assert "lacks its position" in servers.agent.reason
+    assert "cannot fetch what n1 has more" in servers.agent.reason
+    shutil.rmtree(servers.folder / "n2")  # as a reboot does
+    assert servers.agent("promote") == 1
+    assert "cannot fetch what n1 has more" in servers.agent.reason
     servers.set_answers(n2=answer(2, Slave_IO_Running="No"))
     assert (servers.agent("monitor"), servers.score()) == (0, "100")
 
@@ -126,6 +131,112 @@ def test_a_primary_whose_commits_wait_is_unavailable(servers: Servers, state: di
     servers.set_answers(n2=answer(2, writable=1, **state))
     assert servers.agent("monitor") == DEGRADED_PROMOTED
     assert servers.agent.reason.startswith("unavailable: no replica")
+
+
+@pytest.mark.parametrize(
+    ("answers", "reason"),
+    [
+        ({"n1": answer(1), "n2": answer(2, **NO_HISTORY)}, "is empty"),
+        ({"n1": SILENT, "n2": answer(2, **NO_HISTORY), "n3": answer(3, **NO_HISTORY)}, "no answer from n1"),
+        ({"n1": SILENT, "n3": answer(3, **NO_HISTORY)}, "only on a server that does not answer: n1"),
+    ],
+    ids=["it is empty", "the first start lacks a server", "only an empty server agrees"],
+)
+def test_the_score_and_the_promotion_refuse_alike(servers: Servers, answers: dict[str, str], reason: str) -> None:
+    servers.set_answers(**{"n2": answer(2, Slave_IO_Running="No")} | answers)
+    assert (servers.agent("monitor"), servers.score()) == (DEGRADED, "-INFINITY")
+    assert reason in servers.agent.reason
+    assert servers.agent("promote") == 1
+    assert reason in servers.agent.reason
+    assert "read_only = OFF" not in servers.statements
+
+
+def test_a_server_that_began_empty_needs_all_tables_of_the_primary(servers: Servers) -> None:
+    (servers.folder / "ha-new").write_text("yes\n")
+    servers.set_tables(n1="shop/new shop/old", root="shop/new")
+    assert (servers.agent("monitor"), servers.score()) == (DEGRADED, "-INFINITY")
+    assert "lacks the table shop.old of n1" in servers.agent.reason
+    servers.set_answers(n1=SILENT)
+    assert servers.agent("promote") == 1
+    servers.set_answers(n1=answer(1, writable=1))
+    servers.set_tables(root="shop/old shop/new")
+    assert (servers.agent("monitor"), servers.score()) == (0, "100")
+
+
+def test_the_first_primary_is_not_a_server_without_the_existing_data(servers: Servers) -> None:
+    (servers.folder / "ha-new").write_text("yes\n")
+    servers.set_answers(**{f"n{number}": answer(number, **NO_HISTORY) for number in (1, 2, 3)})
+    servers.set_tables(n1="shop/old", n3="", root="")
+    assert servers.agent("promote") == 1
+    assert "lacks the table shop.old of n1" in servers.agent.reason
+
+
+@pytest.mark.parametrize(
+    ("position", "was_primary", "is_sole"), [("0-2-10", False, False), ("0-2-10", True, True), ("0-3-10", False, True)]
+)
+def test_no_copy_is_advised_over_acknowledged_writes(
+    servers: Servers, position: str, was_primary: bool, is_sole: bool
+) -> None:
+    if was_primary:
+        servers.make_n2_the_primary()
+        assert servers.agent("monitor") == PROMOTED
+    servers.set_scores(n1="1000", n2="100")
+    ahead = answer(2, applied=position, logged=position, Slave_IO_Running="No", Last_IO_Errno=1236)
+    servers.set_answers(n1=answer(1, writable=1), n2=ahead)
+    (servers.folder / "ha-stuck").write_text(f"{position}\n")
+    assert (servers.agent("monitor"), servers.score()) == (DEGRADED, "-INFINITY")
+    assert ("ha-mariadb copy" in servers.agent.reason) != is_sole
+    assert (servers.folder / "ha-sole-copy").exists() == is_sole
+
+
+@pytest.mark.parametrize(
+    ("senders", "clients", "named", "is_lock_tried"),
+    [
+        (f"9/reports@192.0.2.9,{OWN_SENDERS}", 2, "", False),
+        (f"9/@192.0.2.3,{OWN_SENDERS}", 3, "", False),
+        (f"9/reports@192.0.2.9,{OWN_SENDERS}", 3, "reports@192.0.2.9", True),
+        ("9/replication@192.0.2.9,7/replication@192.0.2.3", 2, "replication@192.0.2.9", True),
+        (f"9/replication@192.0.2.3,{OWN_SENDERS}", 3, "replication@192.0.2.3", False),
+    ],
+    ids=["asynchronous", "an own connection ends", "another account", "an own replica is down", "from a node"],
+)
+def test_an_outside_server_that_goes_on_confirming_is_an_error(
+    servers: Servers, senders: str, clients: int, named: str, is_lock_tried: bool
+) -> None:
+    servers.make_n2_the_primary()
+    servers.set_answers(n2=answer(2, writable=1, clients=clients, senders=senders))
+    assert servers.agent("monitor") == (DEGRADED_PROMOTED if named else PROMOTED)
+    assert servers.agent.reason.startswith(f"unavailable: a failover can lose writes, because {named} ") == bool(named)
+    assert ("ACCOUNT LOCK" in servers.statements) == is_lock_tried
+
+
+@pytest.mark.parametrize("is_full", [False, True])
+def test_a_primary_fails_if_its_commits_hang_although_a_replica_has_them(servers: Servers, is_full: bool) -> None:
+    servers.make_n2_the_primary()
+    servers.set_answers(n2=answer(2, writable=1, waiting=1))
+    assert servers.agent("monitor") == DEGRADED_PROMOTED
+    servers.age_note("hang", 15)
+    if is_full:
+        servers.set_answers(n2=FULL)
+    assert servers.agent("monitor") == FAILED_PROMOTED
+    assert "commits hang" in servers.agent.reason
+
+
+def test_a_primary_keeps_waiting_for_commits_that_no_replica_has(servers: Servers) -> None:
+    servers.make_n2_the_primary()
+    servers.set_answers(n2=answer(2, writable=1, waiting=1))
+    assert servers.agent("monitor") == DEGRADED_PROMOTED
+    servers.age_note("hang", 15)
+    servers.set_answers(n2=answer(2, writable=1, waiting=1, applied="0-2-10"))
+    assert servers.agent("monitor") == DEGRADED_PROMOTED
+
+
+def test_a_running_server_gets_the_settings_without_a_warning(servers: Servers) -> None:
+    assert servers.agent("monitor") == 0
+    assert "SET GLOBAL binlog_format" not in servers.statements
+    servers.set_answers(n2=answer(2, adjusted=0))
+    assert servers.agent("monitor") == 0
+    assert "SET GLOBAL binlog_format = ROW" in servers.statements
 
 
 def test_each_of_two_servers_warns(servers: Servers) -> None:
