@@ -163,7 +163,7 @@ find_locked_out() {
 		sed -n "2 { s,/255.255.255.255,,g; s/'//g; s/\t/ /; p; }")
 	case $answer in '') return 1 ;; *' NULL') forget locked && return 1 ;; esac
 	! is_unchanged refusals $LOGIN_RETRY_S "${answer%% *}" || return
-	problem="${answer#* } is locked out, because it confirmed commits and is not in node_list: turn"
+	problem="the replica ${answer#* } is locked out, because it confirmed commits and is not in node_list: turn"
 	problem="$problem rpl_semi_sync_slave_enabled off there, then run FLUSH PRIVILEGES on $node"
 }
 
