@@ -76,7 +76,7 @@ def service(_: Cluster | None = None) -> MariaDB:
 
 
 def query(cluster: Cluster, node: str, sql: str, *, check: bool = True) -> str:
-    return cluster[node].run(["mariadb", "--no-defaults", "-BNe", sql], check=check).stdout.strip()
+    return cluster[node].run(["mariadb", "--no-defaults", "--skip-ssl", "-BNe", sql], check=check).stdout.strip()
 
 
 def primaries(cluster: Cluster) -> list[str]:
