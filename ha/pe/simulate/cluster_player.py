@@ -12,7 +12,9 @@ from functools import cached_property
 from lxml.etree import _Element as Element
 
 from ha.cib.language.history import LAST_FAILURE
+from ha.cib.language.implied_stops import ATTRIBUTE, implied_stops_text, parse_implied_stops
 from ha.cib.language.values import is_true
+from ha.pe.core.status.failcounts import base_name
 from ha.pe.simulate.edited_cib import PROGRAM
 from ha.pe.simulate.play import Player
 
@@ -50,6 +52,18 @@ class ClusterPlayer(Player):
             self._mark_remote_node_up(action)
         elif task == "clear_failcount":
             self._clear_failures(action, node)
+        elif task == "notify":
+            self._clear_implied_stops(action)
+
+    def _clear_implied_stops(self, action: Element) -> None:
+        """Remove a primitive from the marks of fenced nodes after its post-stop, as the DC does."""
+        primitive = action.find("primitive")
+        if primitive is None or not str(action.get("operation_key")).endswith("_post_notify_stop_0"):
+            return
+        for state in self.cib.status.iterfind(f"node_state[@{ATTRIBUTE}]"):
+            marked = parse_implied_stops(state.get(ATTRIBUTE)).items()
+            others = {name: role for name, role in marked if base_name(name) != base_name(str(primitive.get("id")))}
+            state.set(ATTRIBUTE, implied_stops_text(others))
 
     def _mark_node_down(self, id: str, *, is_fenced: bool) -> None:
         """Mark the node with this id as down, and erase its operation history.

@@ -19,7 +19,8 @@ Nodes
     last_quorum         delays a shutdown that ends quorum until the resources have stopped
     proof               what one of two nodes needs that ran last and has started alone
     absent_peer         lets one of two nodes go on once it has fenced the other
-    fenced_peer         has clones notified when one of two nodes has fenced the other
+    fenced_peer         waits for quorum when one of two nodes has fenced the other
+    implied_stops       has clones notified of the instances that a fencing has ended
     survivor            lets one of two nodes keep its resources until the other is fenced
     peer_reports        reports the fencing of that peer to cib, where changes wait for it
     commitments         records stop commitments

@@ -25,6 +25,7 @@ from ha.crm.core.dc.fenced_peer import FencedPeer
 from ha.crm.core.dc.fencing import Fencing
 from ha.crm.core.dc.graph_actions import GraphActions
 from ha.crm.core.dc.history import HistoryRecorder
+from ha.crm.core.dc.implied_stops import ImpliedStops
 from ha.crm.core.dc.joins import Joins
 from ha.crm.core.dc.last_quorum import LastQuorum
 from ha.crm.core.dc.last_runs import LastRuns
@@ -121,9 +122,14 @@ class Dc:
         self.routes = Routes(m.local, shared)
         self.dispatcher = Dispatcher(m.local, shared, courier, self.routes)
         recorder = RemoteRecorder(m.context, self.status, self.history, self.actions)
-        self.remote_nodes = RemoteNodes(m.local, shared, recorder, self.dispatcher, self.cleanups, m.standby_writes)
+        self.implied_stops = ImpliedStops(m.local, shared)
+        self.remote_nodes = RemoteNodes(
+            m.local, shared, recorder, self.dispatcher, self.cleanups, m.standby_writes, self.implied_stops
+        )
         self.new_remote_nodes = NewRemoteNodes(m.local, shared)
-        self.results = Results(m.local, shared, self.dispatcher, self.restarts, self.remote_nodes, self.cleanups)
+        self.results = Results(
+            m.local, shared, self.dispatcher, self.restarts, self.remote_nodes, self.cleanups, self.implied_stops
+        )
         self.fencing = Fencing(m.local, shared, m.losses, m.confirmations)
         self.aborts = Aborts(m.local, shared, self.dispatcher, self.fencing)
         self.departures = Departures(m.local, shared, self.dispatcher, self.cleanups)
@@ -135,15 +141,13 @@ class Dc:
         self.follower = CibFollower(m.local, shared, self.departures, m.alerts, self.remote_nodes)
         self.recovery = Recovery(m.local, shared, m.losses, m.lease, self.departures)
         self.absent_peer = AbsentPeer(m.local, shared, m.losses, m.confirmations, self.fencing)
-        self.fenced_peer = FencedPeer(m.local, shared, m.confirmations, self.departures)
+        self.fenced_peer = FencedPeer(m.local)
         self.returning = ReturningPrimaries(m.local, shared)
         self.proof = Proof(m.local, shared, m.confirmations)
         self.peer_reports = PeerReports(m.local, m.confirmations, self.fencing)
         self.guard = guard = StartGuard(m.local, shared, m.sbd, m.standby_writes, self.recovery)
         self.last_quorum = LastQuorum(m.local, shared, m.lease, self.properties)
-        self.graph = GraphActions(
-            m.local, shared, self.dispatcher, guard, self.fencing, self.fenced_peer, self.last_quorum
-        )
+        self.graph = GraphActions(m.local, shared, self.dispatcher, guard, self.fencing, self.last_quorum)
         self.scheduler = Scheduler(m.local, shared, m.fsm, m.scheduler_runs, self.graph, self.fencing, self.recovery)
         self.resource_requests = ResourceRequests(
             m.local, shared, self.cleanups, self.restarts, self.results, self.remote_nodes, self.failed_stops
@@ -188,6 +192,7 @@ class Dc:
                 self._take_in_postponed()
             self.new_remote_nodes.review()
             self.remote_nodes.review()
+            self.implied_stops.review()
             self.absent_peer.review()
             self.peer_reports.review()
             self.restart_requests.review(is_idle=self.is_idle and not self.fencing.requests)
@@ -400,14 +405,14 @@ class Dc:
             return
         self.joins.drop([node])  # it stays in the view until ccm misses it
         if self.cib.is_ready:
-            self.fenced_peer.on_fenced(node)
+            self.fenced_peer.on_fenced()
             self._mark_fenced(node)
 
     def _mark_fenced(self, node: str) -> None:
         self.recovery.end_grace(node)
         self.returning.on_fenced(node)
-        if node != self.fenced_peer.node:
-            self.departures.on_fenced(node)
+        self.implied_stops.on_fenced(node)
+        self.departures.on_fenced(node)
         self.remote_nodes.request_review()
 
     def _review_fencing(self) -> None:

@@ -8,7 +8,6 @@ from msgspec.structs import replace
 from ha.cib.language.history import LOWERS_TO, NOT_INSTALLED, OF_INTERVAL, OF_OPERATION, OK
 from ha.cib.language.required_links import ENDED_FAILURE
 from ha.crm.core.dc.dispatcher import Dispatcher
-from ha.crm.core.dc.fenced_peer import FencedPeer
 from ha.crm.core.dc.fencing import Fencing
 from ha.crm.core.dc.last_quorum import LastQuorum
 from ha.crm.core.dc.migrations import target_probe
@@ -39,7 +38,7 @@ not time out and where an abort discards it."""
 class GraphActions:
     def __init__(
         self, local: LocalState, shared: SharedParts, dispatcher: Dispatcher, guard: StartGuard, fencing: Fencing,
-        fenced_peer: FencedPeer, last_quorum: LastQuorum,
+        last_quorum: LastQuorum,
     ) -> None:  # fmt: skip
         self._context, self._membership, self._role = local.context, local.membership, local.role
         self._configuration, self._timeline = local.configuration, local.timeline
@@ -47,7 +46,7 @@ class GraphActions:
         self._fail_counts, self._joins, self._triggers = shared.fail_counts, shared.joins, shared.triggers
         self._transition, self._actions, self._migrations = shared.transition, shared.actions, shared.migrations
         self._dispatcher, self._guard, self._fencing = dispatcher, guard, fencing
-        self._fenced_peer, self._last_quorum = fenced_peer, last_quorum
+        self._last_quorum = last_quorum
         self._routes, self._safety = Routes(local, shared), SafetyRules(local, shared)
 
     def start(self, graph: str) -> None:
@@ -102,8 +101,7 @@ class GraphActions:
             self._refuse(request, "an election is in progress")
         elif request.task == "stonith":
             self._safety.assert_may_fence(request)
-            if not self._fenced_peer.answer(request):
-                self._fencing.on_request(request)
+            self._fencing.on_request(request)
         elif request.task in ("do_shutdown", "shutdown"):
             self._allow_shutdown(request)
         elif request.task == "clear_failcount" and LOWERS_TO in request.meta:

@@ -18,6 +18,7 @@ from ha.cib.language.history import OK
 from ha.cib.language.node_names import find_node_name, node_key
 from ha.crm.core.dc.cleanups import Cleanups
 from ha.crm.core.dc.dispatcher import Dispatcher
+from ha.crm.core.dc.implied_stops import ImpliedStops
 from ha.crm.core.dc.remote_history import RemoteRecorder
 from ha.crm.core.dc.shared_parts import SharedParts
 from ha.crm.core.member.local_state import LocalState
@@ -37,13 +38,13 @@ from ha.stonith.msg import BY_HAND, Fenced
 class RemoteNodes:
     def __init__(
         self, local: LocalState, shared: SharedParts, recorder: RemoteRecorder, dispatcher: Dispatcher,
-        cleanups: Cleanups, standby_writes: StandbyWrites,
+        cleanups: Cleanups, standby_writes: StandbyWrites, implied_stops: ImpliedStops,
     ) -> None:  # fmt: skip
         self._context, self._membership, self._configuration = local.context, local.membership, local.configuration
         self._status, self._nodes, self._history = shared.status, shared.nodes, shared.history
         self._fail_counts, self._triggers, self._migrations = shared.fail_counts, shared.triggers, shared.migrations
         self._recorder, self._dispatcher, self._cleanups = recorder, dispatcher, cleanups
-        self._standby_writes = standby_writes
+        self._standby_writes, self._implied_stops = standby_writes, implied_stops
         self._sessions: dict[str, dict[str, str]] = {}
         """The session that each member has reported and not yet ended, by remote node and then by member."""
         self._guests: dict[str, str] = {}
@@ -320,6 +321,7 @@ class RemoteNodes:
 
     def _drop_history(self, node: str) -> bool:
         self._migrations.on_source_down(node)
+        self._implied_stops.on_fenced(node)
         return self._status.copy.drop_history(node)
 
 

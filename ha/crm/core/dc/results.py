@@ -7,6 +7,7 @@ from msgspec.structs import replace
 
 from ha.crm.core.dc.cleanups import Cleanups
 from ha.crm.core.dc.dispatcher import Dispatcher
+from ha.crm.core.dc.implied_stops import ImpliedStops
 from ha.crm.core.dc.remote_nodes import RemoteNodes
 from ha.crm.core.dc.restarts import Restarts
 from ha.crm.core.dc.shared_parts import SharedParts
@@ -23,14 +24,14 @@ MAX_EARLY_REPORTS = 10_000
 class Results:
     def __init__(
         self, local: LocalState, shared: SharedParts, dispatcher: Dispatcher, restarts: Restarts,
-        remote_nodes: RemoteNodes, cleanups: Cleanups,
+        remote_nodes: RemoteNodes, cleanups: Cleanups, implied_stops: ImpliedStops,
     ) -> None:  # fmt: skip
         self._context, self._role, self._configuration = local.context, local.role, local.configuration
         self._timeline = local.timeline
         self._cib, self._history, self._fail_counts = shared.cib, shared.history, shared.fail_counts
         self._joins, self._triggers, self._actions = shared.joins, shared.triggers, shared.actions
         self._dispatcher, self._restarts, self._remote_nodes = dispatcher, restarts, remote_nodes
-        self._cleanups = cleanups
+        self._cleanups, self._implied_stops = cleanups, implied_stops
         self._early: dict[str, dict[tuple[str, int], Report]] = {}
         """The reports that wait for the CIB or their node's history, by node and then by incarnation and serial."""
 
@@ -75,6 +76,7 @@ class Results:
         else:
             self._dispatcher.on_result(member, result, is_recorded=False)
             return
+        self._implied_stops.on_result(result)
         was_expected = self._dispatcher.on_result(member, result)
         for operation in self._actions.detached_activations(node, name):
             self._history.record_pending(node, operation)  # the result may have replaced its pending entry

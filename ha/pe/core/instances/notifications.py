@@ -3,10 +3,16 @@
 
 Each task of the clone has four pseudo-actions: pre, confirmed-pre, post and confirmed-post. The notify actions run
 between pre and confirmed-pre, and again between post and confirmed-post.
+
+An extension: the instances in a fenced node's mark (`ha.cib.language.implied_stops`) are listed as if this graph fenced
+that node, so the other instances are notified of their demotion and stop.
 """
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
+from ha.cib.language import implied_stops
 from ha.cib.language.history import notify_key
 from ha.cib.language.scores import INFINITY
 from ha.pe.core.actions.operations import make_action, resource_pseudo_action
@@ -14,6 +20,7 @@ from ha.pe.core.actions.orders import order_actions
 from ha.pe.model.action import FIRST_IMPLIES_THEN, OPTIONAL, ORDERED, PSEUDO, RUNNABLE, newest_action
 from ha.pe.model.cluster import Action, CandidateTable, Node, Place, Resource
 from ha.pe.model.node import by_name
+from ha.pe.model.parts import primitives
 from ha.pe.model.roles import Role
 
 _TASKS = ("start", "stop", "promote", "demote")
@@ -21,6 +28,14 @@ _EMPTY_LIST = " "
 """The value that an agent receives for an empty list."""
 
 Named = tuple[Resource, "Node | None"]
+
+
+class ImpliedStop(NamedTuple):
+    """An instance that an earlier fencing has ended on `node`."""
+
+    instance: Resource
+    node: Node
+    was_promoted: bool
 
 
 class Notification:
@@ -93,9 +108,11 @@ class CloneNotifications:
 
     def create(self) -> None:
         """Create the notify actions of the instances. Call this once all their other actions are final."""
+        ended = _implied_stops(self.clone) if self.stop is not None else []
         for notification in (self.start, self.stop, self.promote, self.demote):
             if notification is not None:
                 _collect(self.clone, True, notification)
+                _add_implied_stops(ended, notification)
                 _set_notify_variables(self.clone, notification)
                 _create_actions(self.clone, notification)
 
@@ -173,6 +190,43 @@ def _collect(resource: Resource, activity: bool, notification: Notification) -> 
             continue
         if action.has(RUNNABLE) or (action.task == "stop" and node.unclean):
             notification.by_task[action.task].append((resource, node))
+
+
+def _implied_stops(clone: Resource) -> list[ImpliedStop]:
+    """Return the clone's instances in the marks of fenced nodes, if any other instance can be notified now."""
+    cluster, parts = clone.cluster, list(primitives([clone]))
+    found: dict[Resource, ImpliedStop] = {}
+    for state in cluster.document.root.iterfind(f"status/node_state[@{implied_stops.ATTRIBUTE}]"):
+        node = cluster.node(state.get("uname"))
+        for name, was_promoted in implied_stops.parse_implied_stops(state.get(implied_stops.ATTRIBUTE)).items():
+            named = [each for each in parts if name in (each.id, each.xml_id)]
+            if node is None or any(node in each.active for each in named):
+                continue
+            # The instances of an anonymous clone are interchangeable, so one that runs nowhere stands for it.
+            free = (each for each in named if each not in found)
+            if instance := min(free, key=lambda each: bool(each.active), default=None):
+                found[instance] = ImpliedStop(instance, node, was_promoted and clone.promotable)
+                cluster.unsettled[clone.outermost.id] = None
+    has_receiver = any(each.managed and node.online for each in parts for node in each.active)
+    return list(found.values()) if has_receiver else []
+
+
+def _add_implied_stops(ended: list[ImpliedStop], notification: Notification) -> None:
+    for instance, node, was_promoted in ended:
+        notification.inactive = [entry for entry in notification.inactive if entry[0] is not instance]
+        lists = [notification.active, notification.by_task["stop"]]
+        if was_promoted:
+            lists += [notification.promoted, notification.by_task["demote"]]
+        elif instance.top.promotable:
+            lists.append(notification.unpromoted)
+        for entries in lists:
+            entries.append((instance, node))
+    is_implied = notification.task == "demote" and any(each.was_promoted for each in ended)
+    if is_implied and notification.pre is not None and notification.pre.has(OPTIONAL):
+        # The pseudo-actions have become unrunnable, because no instance has a demotion of its own.
+        for pseudo in (notification.pre, notification.pre_done, notification.post, notification.post_done):
+            if pseudo is not None:
+                pseudo.set(RUNNABLE)
 
 
 def _strings(entries: list[Named]) -> tuple[str, str]:
