@@ -2,7 +2,8 @@
 """Chooses which instances of a promotable clone are promoted.
 
 An instance's promotion score is a node attribute that its agent sets. Location and colocation constraints for the
-promoted role are added to it, and the instances with the highest scores are promoted.
+promoted role are added to it, and the instances with the highest scores are promoted. `databases` restricts that for
+our own database agents.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ from ha.pe.core.actions.orders import order_tasks
 from ha.pe.core.constraints.colocation import has_influence, this_with_colocations, with_this_colocations
 from ha.pe.core.constraints.location import node_attribute
 from ha.pe.core.constraints.tickets import require_promotion_tickets
+from ha.pe.core.instances import databases
 from ha.pe.core.instances.order import compare_instances
 from ha.pe.core.placement.chain_scores import place_value, same_value
 from ha.pe.core.placement.colocation_scores import intersect_nodes, report_change
@@ -94,6 +96,26 @@ def promotion_score(resource: Resource, node: Node) -> tuple[int, bool]:
     return scores.parse_or(text), False
 
 
+def _own_score(server: Resource, node: Node) -> int | None:
+    score, is_absent = promotion_score(server, node)
+    return None if is_absent else score
+
+
+def database_obstacle(instance: Resource, node: Node) -> databases.Obstacle | None:
+    """Return why an assigned instance of a database may not be promoted. None for its primary and for other agents."""
+    server = databases.server_of(instance)
+    if server is None or not server.managed or databases.is_primary_on(server, node):
+        return None
+    return databases.obstacle_to_promotion(server, node, _own_score(server, node))
+
+
+def _is_sound_primary(instance: Resource, node: Node) -> bool:
+    server = databases.server_of(instance)
+    if server is None or not databases.is_primary_on(server, node):
+        return False
+    return databases.permits_promotion(_own_score(server, node))
+
+
 def add_promotion_scores(clone: CloneBase) -> None:
     """Add each positive promotion score to the instances' node scores, so that they prefer nodes that have one."""
     if clone.promotion_scores_added:
@@ -146,6 +168,9 @@ def _set_priority(clone: CloneBase, instance: Resource) -> None:
         score, is_default = promotion_score(instance, place.node)
         instance.priority = -1 if is_default else score
         _report_score(instance, instance.priority, "no promotion score" if is_default else "promotion score")
+        if obstacle := database_obstacle(instance, place.node):
+            instance.priority = MINUS_INFINITY
+            _report_score(instance, MINUS_INFINITY, obstacle.value)
     elif next_role in (Role.UNPROMOTED, Role.STOPPED):
         instance.priority = MINUS_INFINITY
         _report_score(instance, MINUS_INFINITY, f"role {next_role.text}")
@@ -153,6 +178,11 @@ def _set_priority(clone: CloneBase, instance: Resource) -> None:
     _apply_promoted_locations(instance, clone.locations, place)
     for colocation in this_with_colocations(instance):
         instance.colocate_as_dependent(colocation.primary, colocation)
+    if MINUS_INFINITY < instance.priority < 0 and _is_sound_primary(instance, place.node):
+        # Only a ban demotes a database's primary without a successor.
+        cause = "it stays the primary until another server can take over"
+        instance.cluster.reporter.promotion_term(instance, -instance.priority, 0, cause)
+        instance.priority = 0
     instance.promotion_priority = instance.priority
     if next_role is Role.PROMOTED:
         instance.promotion_priority = INFINITY
@@ -228,7 +258,15 @@ def _apply_to_clone(clone: CloneBase, colocation: Colocation) -> None:
     clone.allowed = result
 
 
+def _failure_rank(instance: Resource) -> tuple[int, int]:
+    place = instance.location(assigned=True)
+    return (0, 0) if place is None else databases.failure_rank(instance, place.node)
+
+
 def _compare(one: Resource, other: Resource) -> int:
+    rank, other_rank = _failure_rank(one), _failure_rank(other)
+    if rank != other_rank:
+        return -1 if rank < other_rank else 1
     if one.promotion_priority != other.promotion_priority:
         return -1 if one.promotion_priority > other.promotion_priority else 1
     role, other_role = one.state(True), other.state(True)

@@ -67,6 +67,12 @@ def failed_tasks(node: Node, history_id: str) -> list[str]:
     return sorted({name.removeprefix(prefix).rpartition("_")[0] for name in counted})
 
 
+def failures_of(node: Node, history_id: str, task: str) -> tuple[int, int]:
+    """Return the node's fail count of one operation that does not recur, and the Unix time of its last failure."""
+    count, latest = (node.attributes.get(f"{kind}-{history_id}#{task}_0") for kind in ("fail-count", "last-failure"))
+    return scores.parse(count) or 0 if count else 0, integer(latest) or 0
+
+
 def fail_count(
     node: Node,
     resource: Resource,
