@@ -6,6 +6,7 @@ All functions raise ClientError.
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 
 from lxml import etree
@@ -53,8 +54,10 @@ from ha.config.form.export import resource_data
 from ha.config.without_effect import ONLY_FOR_CLONES
 from ha.lib.masking import STORED
 from ha.pe import view
+from ha.pe.core.engine import decide_on
+from ha.pe.core.instances.databases import server_of
 from ha.pe.core.placement.required_links import link_on
-from ha.pe.degradations import replicas_needing_primary
+from ha.pe.degradations import replicas_needing_primary, why_not_promoted_on
 from ha.pe.model.cluster import Resource
 from ha.root import Root
 
@@ -322,10 +325,7 @@ def _is_disabled(resource: Resource) -> bool:
 def _propose_move(
     proposer: Proposer, resource: Resource, name: str, source: str, target: str, end: str | None
 ) -> Proposal:
-    """Write a preference for `target`, or else a ban from `source`. Refuse (113) if the resource would not arrive.
-
-    If a database's only replica can take over just in a switchover, a move without a target also prefers that replica.
-    """
+    """Write a preference for `target`, or else a ban from `source`. Refuse (113) if the resource would not arrive."""
     editor = proposer.editor
     promoted, subject = resource.top.promotable, _subject(resource, name)
     here = moves.current_nodes(resource, promoted=promoted)
@@ -343,23 +343,45 @@ def _propose_move(
             raise ClientError(Exit.UNSATISFIED, *refusal)
         return proposer.propose()
     proposal = proposer.propose(Goal("promoted" if promoted else "running", resource.id, target))
+    if not target and promoted and server_of(resource) is not None:
+        proposal = _propose_switchover(proposer, proposal, resource, subject, source, end)
     if target in here or _arrives(proposal, resource, target):
         return proposal
-    waiting = (host for replica, host in replicas_needing_primary(editor.cluster) if replica.top.id == resource.top.id)
-    if not target and (successor := next(waiting, None)):  # the scheduler would choose none, because of the score
-        moves.prefer(editor, subject, successor.name, promoted=True, end=end)
-        proposal = proposer.propose(Goal("promoted", resource.id))
-        if _arrives(proposal, resource, successor.name):
-            return proposal
     raise ClientError(Exit.UNSATISFIED, *_why_no_move(editor, resource, name, target))
+
+
+def _propose_switchover(
+    proposer: Proposer, with_ban: Proposal, resource: Resource, subject: str, source: str, end: str | None
+) -> Proposal:
+    """Replace the ban of a database's primary by a preference for its successor, if that moves the role too.
+
+    A ban would leave the database without a primary if the successor fails. Nor does it choose a replica that can take
+    over only in a switchover.
+    """
+    editor = proposer.editor
+    waiting = (host.name for each, host in replicas_needing_primary(editor.cluster) if each.top.id == resource.top.id)
+    successor = next(iter(_arrivals(with_ban, resource)), "") or next(waiting, "")
+    if not successor:
+        return with_ban
+    moves.lift_bans(editor.reload(), subject, source)
+    moves.prefer(editor, subject, successor, promoted=True, end=end)
+    goal = Goal("promoted", resource.id, successor)
+    if _arrives(proposal := proposer.propose(goal), resource, successor):
+        return proposal
+    moves.ban(editor.reload(), subject, source, promoted=True, end=end)  # another constraint holds the role there
+    return proposer.propose(goal)
 
 
 def _arrives(proposal: Proposal, resource: Resource, target: str) -> bool:
     """Return True if the plan brings the resource, or its promoted role, to `target` (default: any node)."""
+    return any(target in ("", node) for node in _arrivals(proposal, resource))
+
+
+def _arrivals(proposal: Proposal, resource: Resource) -> list[str]:
     parts = {each.xml_id for each in view.primitives([resource])}
     arrivals = ("promote",) if resource.top.promotable else ("start", "migrate_from")
     steps = [step for step in proposal.plan.steps if step.resource.partition(":")[0] in parts]
-    return any(step.operation in arrivals and target in ("", step.node) for step in steps)
+    return [step.node for step in steps if step.operation in arrivals]
 
 
 def _why_no_move(editor: Editor, resource: Resource, name: str, target: str) -> tuple[str, str]:
@@ -371,8 +393,20 @@ def _why_no_move(editor: Editor, resource: Resource, name: str, target: str) -> 
         return refusal
     links = (link_on(part, node) for part in view.primitives([resource.outermost]))
     unfit = (link_in_words(wanted, link) for wanted, link in links if link and link.state is not State.UP)
-    why = next((f": {words} there" for words in unfit), "")
+    why = next((f": {words} there" for words in unfit), "") or _why_not_primary(editor, resource, target)
     return f"cannot move {name} to {target}{why}", f"for the reason, run: ha explain {name} --node {target}"
+
+
+def _why_not_primary(editor: Editor, resource: Resource, target: str) -> str:
+    """Return a colon and the reason if a database's server on `target` may not be promoted, and otherwise ""."""
+    if server_of(resource) is None:
+        return ""
+    cluster = view.view_of(editor.cib.read(), int(time.time()))
+    decide_on(cluster)
+    database, node = cluster.find(resource.outermost.id), cluster.node(target)
+    assert database is not None and node is not None, "only constraints have changed"
+    reason = why_not_promoted_on(database, node)
+    return reason and f": {reason}"
 
 
 def _why_unavailable(editor: Editor, name: str, target: str) -> tuple[str, str] | None:

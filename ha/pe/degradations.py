@@ -16,7 +16,8 @@ from lxml.etree import _Element as Element
 from ha.cib.language import databases
 from ha.cib.language.history import DEGRADED, DEGRADED_PROMOTED, LAST_FAILURE, OK, Execution
 from ha.cib.language.values import integer
-from ha.pe.core.instances.promotion import promotion_score
+from ha.pe.core.instances.databases import FAILED_BEFORE, Obstacle, failure_rank, server_of
+from ha.pe.core.instances.promotion import database_obstacle, promotion_score
 from ha.pe.core.status.failcounts import base_name
 from ha.pe.model.cluster import Cluster, Node, Resource
 from ha.pe.model.roles import Role
@@ -107,10 +108,46 @@ def why_not_promoted(clone: Resource) -> dict[str, list[str]]:
     obstacles = (each for each in promotion_obstacles(cluster) if each.instance.xml_id in members)
     found += ((f"the agent reports: {each.reason}", each.node) for each in obstacles)
     found += ((f"the agent has logged: {words}", node) for node, words in replica_messages(clone))
+    explained = {node for _, node in found}
+    found += ((obstacle.value, node) for obstacle, node in _score_obstacles(clone) if node not in explained)
     nodes: dict[str, set[Node]] = {}
     for reason, node in found:
         nodes.setdefault(reason, set()).add(node)
     return {reason: [each.name for each in cluster.nodes if each in named] for reason, named in nodes.items()}
+
+
+def _score_obstacles(clone: Resource) -> Iterator[tuple[Obstacle, Node]]:
+    """Yield what the scores of a database's running servers forbid. An agent reports nothing early in a failover."""
+    for server in (each for each in primitives([clone]) if each.agent in databases.AGENTS):
+        for node in filter(is_there, server.active):
+            obstacle = database_obstacle(server, node)
+            if obstacle is not None and obstacle is not Obstacle.NOT_RUNNING:
+                yield obstacle, node
+
+
+def why_not_promoted_on(resource: Resource, node: Node) -> str:
+    """Return why a scheduler run has passed over a database's server on the node, or "" if that is not its state."""
+    for server in primitives([resource]):
+        if server.agent not in databases.AGENTS or server.assigned is None or server.assigned.node is not node:
+            continue
+        if obstacle := database_obstacle(server, node):
+            reports = (each.reason for each in promotion_obstacles(server.cluster) if each.instance is server)
+            return "; the agent reports: ".join([obstacle.value, *reports])
+        if any(failure_rank(server, node)):
+            return f"{FAILED_BEFORE} until a cleanup"
+    return ""
+
+
+def servers_in_standby(clone: Resource) -> list[Node]:
+    """Return the online nodes of a database's node_list that are in standby. An election may need their servers."""
+    server = server_of(clone)
+    if server is None:
+        return []
+    parameters: dict[str, str] = {}
+    clone.cluster.read_attributes(server.xml, "instance_attributes", parameters)
+    listed = {clone.cluster.node(name) for name in parameters.get("node_list", "").split()}
+    nodes = (node for node in clone.cluster.nodes if node in listed and is_there(node))
+    return [node for node in nodes if node.standby and not (node.pending or node.fail_standby)]
 
 
 def replicas_needing_primary(cluster: Cluster) -> Iterator[tuple[Resource, Node]]:

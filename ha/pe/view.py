@@ -12,6 +12,7 @@ from ha.cib.language.history import CONNECTION_HOST, NOT_INSTALLED, WITHOUT_DEGR
 from ha.cib.language.values import integer, is_true
 from ha.pe.core.configuration.resources import is_disabled
 from ha.pe.core.reading import read
+from ha.pe.core.status.failcounts import base_name
 from ha.pe.model.cluster import Cluster, FailedOperation, Node, Resource
 from ha.pe.model.parts import primitives as primitives
 from ha.pe.model.roles import Role
@@ -143,6 +144,17 @@ def instances(resource: Resource) -> Iterator[Resource]:
 def running_nodes(resource: Resource) -> list[str]:
     """Return the names of the nodes on which any part of the resource runs, each once, in configuration order."""
     return list(dict.fromkeys(node.name for instance in instances(resource) for node in instance.active))
+
+
+def serves_as_promoted(instance: Resource) -> bool:
+    """Return True if a promotion has succeeded. The scheduler also counts a pending or failed one as promoted."""
+    if instance.orig_role is not Role.PROMOTED or instance.pending_action == "promote":
+        return False
+    failures = (each for each in instance.cluster.failed if each.element.get("operation") == "promote")
+    return not (
+        instance.failed
+        and any(each.node in instance.active and base_name(each.resource_id) == instance.xml_id for each in failures)
+    )
 
 
 def promoted_nodes(resource: Resource) -> list[str]:

@@ -57,9 +57,14 @@ def end_of_lifetime(lifetime: str) -> str:
 
 def prefer(editor: Editor, name: str, node: str, *, promoted: bool = False, end: str | None = None) -> None:
     """Make a resource, or its promoted role, run on `node` until `end`, and lift its bans there."""
+    lift_bans(editor, name, node)
+    _write(editor, derive_id("cli-prefer", name), name, node, "INFINITY", promoted, end)
+
+
+def lift_bans(editor: Editor, name: str, node: str) -> None:
+    """Delete the resource's bans from `node`."""
     for identity in _bans_on(editor, name, node):
         delete(editor, identity)
-    _write(editor, derive_id("cli-prefer", name), name, node, "INFINITY", promoted, end)
 
 
 def ban(editor: Editor, name: str, node: str, *, promoted: bool = False, end: str | None = None) -> str:

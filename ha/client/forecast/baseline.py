@@ -19,9 +19,7 @@ from ha.client.forecast.record import FailingStart
 from ha.client.forecast.settings import Settings
 from ha.client.problems import Problem, distinct, warning
 from ha.crm.model.configuration import read_configuration
-from ha.pe.core.instances.promotion import promotion_attribute
 from ha.pe.core.status.failcounts import base_name
-from ha.pe.degradations import replicas_needing_primary
 from ha.pe.explain.recorded_run import judge
 from ha.pe.model import commitments
 from ha.pe.simulate.edited_cib import PROGRAM, EditedCib
@@ -111,9 +109,6 @@ def settle(xml: bytes, settings: Settings, now_s: int, *, with_warnings: bool = 
         cib.set_option(ClusterOptions.have_watchdog.name, "true")
     was_running = cib.status.find("node_state/lrm") is not None
     end = Simulator(fencer, durations, now_s, settings.certain_failures).converge(cib)
-    for replica, node in replicas_needing_primary(end.cluster):
-        # A preference for the node could outweigh the score, but the agent would refuse the promotion.
-        cib.set_transient(cib.node_state(node.name), promotion_attribute(replica.xml_id), "-INFINITY")
     placements = end.census.placements
     enabled = [name for name, parts in instances_by_id(end.cluster).items() if not disabled(parts[0])]
     stopped = [name for name in enabled if not placements[name].nodes]

@@ -19,11 +19,20 @@ from ha.pe.core.configuration.resources import target_role
 from ha.pe.core.kinds.clone import Clone
 from ha.pe.core.placement.stop_bans import banned_primitives
 from ha.pe.core.status.failcounts import fail_count, failed_tasks, has_fail_counts, history_name
-from ha.pe.degradations import degradations, why_not_promoted
+from ha.pe.degradations import degradations, servers_in_standby, why_not_promoted
 from ha.pe.model.cluster import Cluster, Node, Resource
 from ha.pe.model.roles import Role
 from ha.pe.possible_nodes import relevant_failures
-from ha.pe.view import agent_name, is_blocked_by_failure, is_degraded, is_there, primitives, reason_of
+from ha.pe.view import (
+    agent_name,
+    is_blocked_by_failure,
+    is_degraded,
+    is_there,
+    primitives,
+    reason_of,
+    serves_as_promoted,
+    standby_remedy,
+)
 
 MAX_REASONS = 3
 """How many of its agents' reasons the problem of a clone quotes. `ha explain` has all."""
@@ -53,7 +62,7 @@ def resource_statuses(cluster: Cluster) -> tuple[ResourceStatus, ...]:
                 id=name,
                 state=state,
                 nodes=_names(instances, order),
-                promoted=_names([each for each in instances if each.orig_role is Role.PROMOTED], order),
+                promoted=_names([each for each in instances if serves_as_promoted(each)], order),
                 agent=agent_name(first),
                 parent=None if first.parent is None else first.outermost.id,
                 running=running,
@@ -292,11 +301,15 @@ def _not_promoted(clone: Resource) -> Iterator[Problem]:
     if not (isinstance(clone, Clone) and clone.promotable and clone.promoted_max) or target_role(clone) is not None:
         return
     running = [each for each in primitives([clone]) if each.active]
-    if running and all(each.orig_role < Role.PROMOTED for each in running):
+    if running and not any(map(serves_as_promoted, running)):
         name = clone.outermost.id
-        remedy = f"to see the promotion scores: ha explain {name}"
+        standbys = servers_in_standby(clone)
+        remedies = [f"to get the server on {node.name} back: {standby_remedy(node)}" for node in standbys]
+        remedy = "; ".join([*remedies, f"to see the promotion scores: ha explain {name}"])
         reasons = [f"on {', '.join(nodes)}: {reason}" for reason, nodes in why_not_promoted(clone).items()]
         text = "; ".join([f"no instance of {name} is promoted", *reasons[:MAX_REASONS]])
+        if standbys:
+            text += f"; a promotion may need the server on {_listed(clone.cluster, standbys)}, which is in standby"
         yield error("not-promoted", [name], text, remedy)
 
 

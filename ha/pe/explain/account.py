@@ -11,6 +11,7 @@ from msgspec import Struct
 from ha.cib.language.scores import INFINITY, MINUS_INFINITY, readable
 from ha.pe.core.configuration.resources import target_role
 from ha.pe.core.graph.causes import causes_of
+from ha.pe.core.instances.databases import FAILED_BEFORE, failure_rank
 from ha.pe.core.placement import stop_bans
 from ha.pe.core.placement.node_scores import NODE_STATE, SYMMETRIC_DEFAULT
 from ha.pe.core.placement.required_links import stranded
@@ -284,4 +285,6 @@ def promotions(judged: Judgement, resource: Resource) -> Iterator[str]:
             causes = "; ".join(f"{cause_in_words(judged, term.cause)} ({readable(term.amount)})" for term in terms)
             parts = list(primitives([instance]))
             reports = "".join(f". Its agent reports: {each.reason}" for each in obstacles if each.instance in parts)
+            if any(failure_rank(instance, place.node)):
+                reports += f". {FAILED_BEFORE.capitalize()}; to end that: ha resource cleanup {clone.id}"
             yield f"{instance.printable_id} will be {role} on {place.node.name}: {causes}{reports}"

@@ -18,7 +18,7 @@ from ha.cib.language.history import NOT_INSTALLED, Execution
 from ha.cib.language.scores import INFINITY
 from ha.pe.core.placement import stop_bans
 from ha.pe.core.placement.node_scores import NODE_STATE
-from ha.pe.degradations import promotion_obstacles, replica_messages
+from ha.pe.degradations import promotion_obstacles, replica_messages, servers_in_standby
 from ha.pe.explain.account import cause_in_words, constraint_named
 from ha.pe.explain.recorded_run import GROUP_MEMBERS, Judgement, lineage, reaches
 from ha.pe.model.action import ASYMMETRIC, MIN_RUNNABLE, RUNNABLE, UNRUNNABLE_FIRST_BLOCKS, newest_action
@@ -243,6 +243,9 @@ def _not_promoted(judged: Judgement, part: Resource) -> Iterator[Cause]:
     for node in judged.cluster.nodes:
         failures = (each for each in _failures(judged, part, node) if each.subjects == (part.xml_id, "promote"))
         yield from (replace(cause, nodes=(node.name,)) for cause in failures)
+    for node in servers_in_standby(clone):
+        text = "a promotion may need this server, but the node is in standby"
+        yield Cause(text, standby_remedy(node), "node-standby", (), (node.name,))
     for node, words in replica_messages(clone):
         text, remedy = f"the agent has logged: {words}", "if that still holds, fix it; the next monitor sets the score"
         yield Cause(text, remedy, "not-promoted", (name,), (node.name,))

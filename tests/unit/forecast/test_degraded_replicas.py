@@ -2,6 +2,7 @@
 """What the status, the rehearsal, the roll and a move make of the problems that a database's agent reports."""
 
 import pytest
+from lxml import etree
 
 from ha.cib.language.acceptances import Acceptance
 from ha.client import resources
@@ -11,6 +12,7 @@ from ha.client.forecast.baseline import settle
 from ha.client.proposals import commit
 from ha.client.rehearsal.absence import rehearse_absence
 from ha.client.status.verdict import concluded
+from ha.pe.simulate.edited_cib import Result
 from tests.unit.fake_node import running_node
 from tests.unit.forecast.databases import LONELY, database, lonely_replica, report
 from tests.unit.rehearsal.test_rehearsal import NOW_S
@@ -107,3 +109,56 @@ def test_the_score_of_another_agent_is_overruled_only_for_a_named_node(short_pat
     cluster = lonely_replica(short_path, agent="Stateful")
     with running_node(short_path / "node", cluster.cib.text()) as node, pytest.raises(ClientError, match="no other"):
         resources.move(node.root, "db")
+
+
+@pytest.mark.parametrize("pin", [False, True])
+def test_a_move_to_a_replica_without_a_score_is_refused_with_the_reason(short_path, pin):
+    cluster = report(database(short_path).set("n2", "master-db", None), "n2", "it cannot follow n1")
+    reason = "its agent has set no promotion score"
+    with running_node(short_path / "node", cluster.cib.text()) as node, pytest.raises(ClientError) as refusal:
+        resources.move(node.root, "db", "n2", pin=pin)
+    assert refusal.value.code == 113
+    assert f"cannot move db to n2: {reason}; the agent reports: it cannot follow n1" in str(refusal.value)
+    assert any("on n2" in each and reason in each for each in explain_cib(cluster.cib.text(), "db", "n2", NOW_S).notes)
+
+
+def test_a_move_to_a_node_whose_promotion_has_failed_needs_a_cleanup(short_path):
+    cluster = database(short_path).set("n2", "fail-count-db#promote_0", "1")
+    reason = "promotion has failed there"
+    with running_node(short_path / "node", cluster.cib.text()) as node, pytest.raises(ClientError, match=reason):
+        resources.move(node.root, "db", "n2")
+    assert any("on n2" in each and reason in each for each in explain_cib(cluster.cib.text(), "db", "n2", NOW_S).notes)
+
+
+def test_a_move_without_a_target_does_not_ban_the_primary(short_path):
+    cluster = database(short_path).set("n2", "master-db", "5")
+    with running_node(short_path / "node", cluster.cib.text()) as node:
+        commit(node.root, resources.move(node.root, "db", pin=True))
+        assert "promote db n3" in node.calls
+        moves = etree.fromstring(node.configuration).xpath("constraints/*[starts-with(@id, 'cli-')]")
+        assert [(each.get("node"), each.get("score")) for each in moves] == [("n3", "INFINITY")]
+
+
+@pytest.mark.parametrize("is_pending", [False, True])
+def test_a_promotion_that_has_not_succeeded_makes_no_primary(short_path, is_pending):
+    cluster = database(short_path)
+    history = cluster.cib.histories(cluster.cib.node_state("n1"))["db"]
+    del history[:]
+    cluster.cib.record(history, Result("db", "promote", 0, "n1", 0 if is_pending else 1, 0, None))
+    if is_pending:
+        history[0].attrib.update({"op-status": "-1", "rc-code": "193", "call-id": "-1"})
+        history[0].set("transition-magic", f"-1:193;{history[0].get('transition-key')}")
+    status = cluster.status()
+    assert [each.promoted for each in status.resources if each.id == "db"] == [()]
+    assert [each.severity for each in status.problems if each.code == "not-promoted"] == ["error"]
+
+
+def test_the_error_after_the_loss_of_the_primary_names_the_standby(short_path):
+    cluster = database(short_path).set("n3", "standby", "on").set("n2", "master-db", "-1")
+    parameters = etree.SubElement(cluster.cib.root.find(".//primitive[@id='db']"), "instance_attributes", id="db-p")
+    etree.SubElement(parameters, "nvpair", id="db-p-nodes", name="node_list", value="n1 n2 n3")
+    cluster.cib.set_node("n1", up=False)
+    cluster.cib.forget_node("n1")
+    (error,) = (each for each in cluster.status().problems if each.code == "not-promoted")
+    assert "on n2: its promotion score allows only a switchover" in error.text
+    assert "n3, which is in standby" in error.text and "ha node online n3" in error.remedy
