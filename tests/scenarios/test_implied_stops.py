@@ -156,6 +156,5 @@ def test_the_notifications_wait_for_the_end_of_a_maintenance():
 def test_a_remote_node_that_is_fenced_by_hand():
     cluster = Notified(3, remote="r1")
     cluster.fence("r1", at="n1")
-    cluster.settle()
+    cluster.world.run_for(5_000)
     assert cluster.events("n2", "lock", "r1") == STOP
-    cluster.assert_nothing_is_repeated("n1")

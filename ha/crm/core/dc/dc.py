@@ -188,7 +188,7 @@ class Dc:
             self.total_outage.review()
             self.proof.review()
             self.fenced_peer.review()
-            if self.returning.review():
+            if self.returning.review(awaits_quorum=self.fenced_peer.delays_scheduling):
                 self._take_in_postponed()
             self.new_remote_nodes.review()
             self.remote_nodes.review()

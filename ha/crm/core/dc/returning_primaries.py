@@ -31,10 +31,14 @@ class ReturningPrimaries:
         if self._status.copy.held_by([node]).promoted:
             self._joins.postponed.add(node)
 
-    def review(self) -> bool:
-        """End the postponement if it is due. Return True if it has concerned a member. The CIB must be ready."""
+    def review(self, *, awaits_quorum: bool) -> bool:
+        """End the postponement if it is due. Return True if it has concerned a member. The CIB must be ready.
+
+        With `awaits_quorum`, the recovery is still to come, although no scheduler run is due yet.
+        """
         context, waiting = self._context, self._joins.waiting_postponed()
-        if not self._triggers.is_scheduling or (self._deadline is not None and context.now >= self._deadline):
+        is_recovering = awaits_quorum or self._triggers.is_scheduling
+        if not is_recovering or (self._deadline is not None and context.now >= self._deadline):
             has_members = not self._joins.postponed.isdisjoint(self._membership.members)
             self.close()
             return has_members
