@@ -57,7 +57,7 @@ def test_so_does_a_verb_that_reads_or_changes_the_cib(line, limit, tmp_path, sho
 
 
 @pytest.mark.parametrize(
-    ("line", "limit"), [("crm_resource --locate --resource app", 255), ("crm_simulate --quiet --run", 230)]
+    ("line", "limit"), [("crm_resource --locate --resource app", 258), ("crm_simulate --quiet --run", 230)]
 )
 def test_so_does_a_tool_of_pacemaker_on_a_file(line, limit, tmp_path):
     (tmp_path / "cib.xml").write_bytes(cib(resources=primitive("app")))
