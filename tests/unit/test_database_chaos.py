@@ -9,7 +9,7 @@ import pytest
 
 from ha.client.status.model import NodeStatus, Status
 from tests.real.programs.database_chaos import rules
-from tests.real.programs.database_chaos.rules import ARCHIVE, CLEANUP, SELF_HEALING_S, Remedy, Role, Vacancy, Write
+from tests.real.programs.database_chaos.rules import CLEANUP, SELF_HEALING_S, Remedy, Role, Vacancy, Write
 
 COPY = Remedy("ha-postgresql copy", "n2")
 
@@ -80,13 +80,13 @@ def test_records_are_removed_during_a_fault_only_if_nothing_else_is_wrong(given,
 def test_only_the_remedies_that_a_problem_names_are_used_and_on_its_node():
     problems = [
         problem("resource-degraded", "postgresql", "n2", text="it cannot follow n1; run there: ha-postgresql copy"),
-        problem("resource-degraded", "postgresql", "n3", text="archive the files in /var/lib/main.unarchived"),
+        problem("resource-degraded", "postgresql", "n3", text="the archive lacks the WAL files in /var/lib/main.unarchived"),
         problem("operation-failed", "postgresql", "start", "n1", remedy="then: ha resource cleanup postgresql"),
         problem("restart-loop", "postgresql", remedy="ha resource set postgresql --meta is-managed=false"),
         problem("not-promoted", "postgresql", remedy="crm_attribute --name postgresql-sole-copy --update true"),
     ]
     accept = Remedy("ha problem accept restart-loop:postgresql")
-    assert rules.named_remedies(problems) == {COPY, Remedy(ARCHIVE, "n3"), Remedy(CLEANUP), accept}
+    assert rules.named_remedies(problems) == {COPY, Remedy(CLEANUP), accept}
 
 
 @pytest.mark.parametrize(

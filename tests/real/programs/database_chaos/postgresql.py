@@ -91,9 +91,6 @@ def open_last_primary(site: Site) -> None:
 
 REMEDIES = {
     rules.CLEANUP: f"{rules.CLEANUP} {RESOURCE}",
-    rules.ARCHIVE: f"""for file in {DATA}.unarchived/*; do
-    {AS_OWNER} {PGBACKREST} archive-push "$file" && rm "$file" || exit
-done""",
     rules.OPEN_LAST_PRIMARY: open_last_primary,
 }
 

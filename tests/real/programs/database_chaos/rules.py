@@ -20,7 +20,7 @@ LASTING_WARNINGS = frozenset({"long-silence", "restart-loop"})
 """The injected faults cause these, and they outlast their cause. Until they are accepted, no verdict is "well"."""
 ACCEPTED_WARNINGS = LASTING_WARNINGS | {"placed-by-hand"}
 """A pinned move has a warning too."""
-CLEANUP, ARCHIVE = "ha resource cleanup", "archive DATA.unarchived"
+CLEANUP = "ha resource cleanup"
 OPEN_LAST_PRIMARY = "open the last primary by hand"
 """The manual's steps for PostgreSQL servers that wait for WAL from a primary, while the election waits for them."""
 RECOVERY_S = 120
@@ -152,8 +152,6 @@ def named_remedies(problems: Iterable[Mapping[str, Any]]) -> set[Remedy]:
             found.add(Remedy(CLEANUP))
         if node and (copy := COPY.search(words)):
             found.add(Remedy(copy[0], node))
-        if node and ".unarchived" in words:
-            found.add(Remedy(ARCHIVE, node))
         if problem["code"] == "not-promoted" and "the server is still recovering" in words:
             found.add(Remedy(OPEN_LAST_PRIMARY))
     return found
