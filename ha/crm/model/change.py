@@ -47,6 +47,11 @@ class ChangeImpact(Struct, frozen=True):
     """The ids of the nodes that have lost a whole set of transient attributes."""
 
     @property
+    def has_replaced_status(self) -> bool:
+        """One write has changed both attributes and the rest of the status, which neither attrd nor the DC does."""
+        return self.history and self.attributes and not any(each.name == MAINTENANCE for each in self.written)
+
+    @property
     def needs_scheduling(self) -> bool:
         return self.configuration or self.history or self.attributes
 

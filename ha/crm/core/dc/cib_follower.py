@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from lxml import etree
 
-from ha.attrd.msg import DAMPENED_ORIGIN
+from ha.attrd.msg import DAMPENED_ORIGIN, Refresh
 from ha.cib.language.option_sets import next_reading_s
 from ha.cib.msg import Changed, Leading, Written
 from ha.crm.core.dc.cib_session import ORIGIN, WHOLE_CIB
@@ -100,6 +100,8 @@ class CibFollower:
         if impact.history or self._may_end_maintenance(impact):
             self._reload(WHOLE_CIB)
             self.has_requested_run = impact.needs_scheduling
+        if message.diff and impact.has_replaced_status:  # A saved CIB has old attributes, such as promotion scores.
+            self._context.send_to_worker("attrd", Refresh(request_id=f"status-{message.version}"))
         for node_id in impact.shutdowns:
             self._departures.on_shutdown_requested(self._status.node_name(node_id))
             self._remote_nodes.request_review()
