@@ -82,7 +82,7 @@ class Database(Struct, frozen=True):
     error: str = ""
     """Why it could not be examined."""
     libraries: list[str] = []
-    """Those of its functions in C."""
+    """Those of its functions in C, and those that its sessions preload by ALTER ROLE or ALTER DATABASE."""
     collation_locales: list[str] = []
     """The locales of the collations that it uses."""
 

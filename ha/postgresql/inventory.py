@@ -35,8 +35,11 @@ FROM pg_database WHERE datallowconn AND datconnlimit <> -2"""
 SOFTWARE = """SET client_encoding = 'UTF8'; SET statement_timeout = '10s';
 SELECT json_build_object(
     'extensions', ARRAY(SELECT extname FROM pg_extension ORDER BY 1),
-    'libraries', ARRAY(SELECT DISTINCT probin FROM pg_proc JOIN pg_language ON pg_language.oid = prolang
-        WHERE lanname = 'c' ORDER BY 1),
+    'libraries', ARRAY(SELECT probin FROM pg_proc JOIN pg_language ON pg_language.oid = prolang WHERE lanname = 'c'
+        UNION SELECT btrim(name, ' "') FROM pg_db_role_setting, unnest(setconfig) AS entry,
+            string_to_table(substring(entry FROM '^session_preload_libraries=(.*)'), ',') AS name
+        WHERE btrim(name, ' "') <> ''
+        AND setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database())) ORDER BY 1),
     'collation_locales', ARRAY(SELECT DISTINCT unnest(ARRAY[collcollate, collctype]) FROM pg_collation
         WHERE collprovider = 'c'
         AND oid IN (SELECT refobjid FROM pg_depend WHERE refclassid = 'pg_collation'::regclass) ORDER BY 1))"""

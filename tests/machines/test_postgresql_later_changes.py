@@ -10,6 +10,7 @@ from tests.machines.recipes import await_no_warning
 from tests.machines.test_postgresql import SETTINGS, database, others, sole_copies
 
 LTREE = "/usr/lib/postgresql/15/lib/ltree.so /usr/share/postgresql/15/extension/ltree.control"
+EXPLAIN = "/usr/lib/postgresql/15/lib/auto_explain.so"
 RULE = "host stock stock 198.51.100.0/24 ldap ldapserver=localhost ldapbasedn=x ldapbinddn=y ldapbindpasswd=hunter2"
 STOCK = """CREATE EXTENSION ltree; CREATE COLLATION german (locale = 'de_DE.utf8');
 CREATE TABLE shelves (path ltree, name text COLLATE german)"""
@@ -30,12 +31,14 @@ def test_the_drill_finds_what_a_replica_lacks_and_an_old_configuration_keeps_the
         (replica,) = others(cluster, primary)
         assert drilled(cluster) == set()
 
-        cluster.run(replica, f"tar cPf /root/ltree.tar --remove-files {LTREE}")
+        cluster.run(replica, f"tar cPf /root/ltree.tar --remove-files {LTREE} {EXPLAIN}")
         cluster.run(primary, "mkdir -p /usr/lib/locale && cp -a /usr/lib/locale/C.utf8 /usr/lib/locale/de_DE.utf8")
         cluster.run(primary, f"echo '{RULE}' >>{SETTINGS}/pg_hba.conf")
         query(cluster, primary, "CREATE DATABASE stock")
         cluster.run(primary, f'cd / && runuser -u postgres -- psql -X -d stock -c "{STOCK}"')
+        query(cluster, primary, "ALTER ROLE client IN DATABASE stock SET session_preload_libraries = auto_explain")
         expected = {
+            f"database-lacks:postgresql,{replica},libraries",
             f"database-lacks:postgresql,{replica},extensions",
             f"database-lacks:postgresql,{replica},de_DE.utf8",
             f"replica-differs:postgresql,{replica},pg_hba.conf",
