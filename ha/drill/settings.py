@@ -41,6 +41,8 @@ _OF_THE_SYSTEM = re.compile(
 _OF_THE_HOST = re.compile(r"/etc/(hosts|hostname|mailname|machine-id|resolv\.conf|passwd|group|fstab|localtime)")
 _COMMENTS = ("#", ";", "//")
 _BLOCK_COMMENT = re.compile(r"(?ms)^[ \t]*/\*[\s*].{0,4000}?\*/")
+_SERVER_ID = re.compile(r"(?m)^server[-_]id ?=.*")
+"""Each MariaDB server must have another one."""
 _INDENTED = (".py", ".yaml", ".yml")
 _INSTALLED = ("/etc", "/opt", "/srv", "/usr/local", "/var/www")
 _PEM = b"-----BEGIN "
@@ -96,7 +98,7 @@ def meaning(content: bytes, path: str = "", node_words: re.Pattern[str] | None =
         for line in lines
         if not line.lstrip().startswith(_COMMENTS)
     )
-    text = "\n".join((interpreter, *kept))
+    text = _SERVER_ID.sub("server_id", "\n".join((interpreter, *kept)))
     return node_words.sub("@", text) if node_words else text
 
 

@@ -70,6 +70,11 @@ def test_only_the_meaning_of_a_file_counts(tmp_path, other, is_same):
     assert (held(tmp_path, other).digest == first.digest) is is_same
 
 
+def test_the_server_id_of_mariadb_may_differ(tmp_path):
+    first, second, without = (held(tmp_path, b"log_bin\n" + each) for each in (b"server_id = 1", b"server-id=2", b""))
+    assert first.digest == second.digest != without.digest
+
+
 @pytest.mark.parametrize(("other", "is_same"), [
     (b"#!/usr/bin/python3\nif a:\n    b  = 1\n\n/* a\n comment */\n", True),
     (b"#!/usr/bin/python2\nif a:\n    b = 1\n", False), (b"#!/usr/bin/python3\r\nif a:\r\n    b = 1\r\n", False),
