@@ -23,8 +23,8 @@ from ha.pe.model.cluster import Cluster, Node, Resource
 from ha.pe.model.roles import Role
 from ha.pe.view import RC_WORDS, agent_words, is_degraded, is_there, primitives, reason_of
 
-UNAVAILABLE = "unavailable: "
-"""Begins the exit reason of a resource that runs, but cannot do its work."""
+ERROR_PREFIXES = ("unavailable: ", "unsafe: ")
+"""They begin the exit reason of a resource that runs, but cannot do its work, or not safely."""
 _HISTORIES = etree.XPath(
     f"status/node_state/lrm/*/*[lrm_rsc_op[@rc-code='{DEGRADED}' or @rc-code='{DEGRADED_PROMOTED}']]"
 )
@@ -38,18 +38,22 @@ class Degradation(NamedTuple):
     entry: Element
 
     @property
-    def is_unavailable(self) -> bool:
-        return self.entry.get("exit-reason", "").startswith(UNAVAILABLE)
+    def _prefix(self) -> str:
+        return next(filter(self.entry.get("exit-reason", "").startswith, ERROR_PREFIXES), "")
+
+    @property
+    def is_error(self) -> bool:
+        return bool(self._prefix)
 
     @property
     def reason(self) -> str:
-        """The agent's own words, without the prefix UNAVAILABLE."""
-        words = self.entry.get("exit-reason", "").removeprefix(UNAVAILABLE)
+        """The agent's own words, without their prefix."""
+        words = self.entry.get("exit-reason", "").removeprefix(self._prefix)
         return words or RC_WORDS[int(self.entry.get("rc-code", DEGRADED))]
 
     @property
     def text(self) -> str:
-        state = "unavailable" if self.is_unavailable else "degraded"
+        state = self._prefix.removesuffix(": ") or "degraded"
         return f"{self.instance.xml_id} is {state} on {self.node.name}: {self.reason}"
 
 
@@ -174,7 +178,7 @@ def _current_entry(history: Element) -> Element | None:
     current = _current_results(list(filter(_is_result, history.iterchildren("lrm_rsc_op"))))
     monitors = [each for each in current if each.get("interval") != "0"]
     degraded = filter(is_degraded, monitors or current)
-    return max(degraded, key=lambda each: each.get("exit-reason", "").startswith(UNAVAILABLE), default=None)
+    return max(degraded, key=lambda each: each.get("exit-reason", "").startswith(ERROR_PREFIXES), default=None)
 
 
 def _is_result(entry: Element) -> bool:

@@ -63,7 +63,7 @@ has_outside_confirmer() {
 		NULL | -) continue ;;
 		*/@*) ending=$((ending + 1)) && continue ;;
 		*/"$OCF_RESKEY_replication_user"@*)
-			! is_among "$host" "$own_hosts" && is_own_host "$host" && own_hosts="$own_hosts $host" && continue
+			! is_among "$host" "$own_hosts $on_other_ports" && is_own_host "$host" && own_hosts="$own_hosts $host" && continue
 			;;
 		esac
 		strangers="$strangers $sender"
@@ -71,6 +71,14 @@ has_outside_confirmer() {
 	set -- $own_hosts
 	[ $# -ge $registered ] || knows_addresses=0
 	[ -n "$strangers" ] && [ "$replicas" -gt $((ending + ($# > registered ? $# : registered))) ]
+}
+
+# Print the hosts whose replicas all have another port than the cluster's. A second server on a node would otherwise
+# pass for that node's own, while that is down.
+list_hosts_on_other_ports() {
+	sql "$node" 'SHOW SLAVE HOSTS' | awk -F '\t' -v port="$OCF_RESKEY_replication_port" '
+		NF == 4 && $3 ~ /^[0-9]+$/ { has_own_port[$2] += ($3 == port) }
+		END { for (host in has_own_port) if (!has_own_port[host]) printf "%s ", host }'
 }
 
 # A replica may connect from another address than that of its node's name. Its server_id tells.
@@ -121,13 +129,14 @@ may_lock_out() {
 # Lock out the outside servers that confirm for this node's server, which was inspected last with LIST_SENDERS.
 # Succeed, and set `problem`, if one cannot be kept out.
 find_outside_confirmer() {
-	local own_addresses='' knows_addresses=1 registered=0 own_hosts strangers found each outcome admitted=''
+	local own_addresses='' knows_addresses=1 registered=0 own_hosts on_other_ports strangers found each outcome admitted=''
 	[ "$replicas" != 0 ] || return
 	# A connection never changes its kind.
 	if recall senders && [ "$noted" = "$replicas $senders" ]; then return 1; fi
 	! recall addresses || own_addresses=$noted
 	found=$(addresses_of $OCF_RESKEY_node_list) || knows_addresses=0
 	add_own_addresses "$found"
+	on_other_ports=$(list_hosts_on_other_ports)
 	if has_outside_confirmer; then
 		learn_own_addresses
 		inspect "$node" "$LIST_SENDERS" || return

@@ -80,7 +80,7 @@ def test_records_are_removed_during_a_fault_only_if_nothing_else_is_wrong(given,
 def test_only_the_remedies_that_a_problem_names_are_used_and_on_its_node():
     problems = [
         problem("resource-degraded", "postgresql", "n2", text="it cannot follow n1; run there: ha-postgresql copy"),
-        problem("resource-degraded", "postgresql", "n3", text="the archive lacks the WAL files in /var/lib/main.unarchived"),
+        problem("resource-degraded", "postgresql", "n3", text="the archive lacks the files in main.unarchived"),
         problem("operation-failed", "postgresql", "start", "n1", remedy="then: ha resource cleanup postgresql"),
         problem("restart-loop", "postgresql", remedy="ha resource set postgresql --meta is-managed=false"),
         problem("not-promoted", "postgresql", remedy="crm_attribute --name postgresql-sole-copy --update true"),

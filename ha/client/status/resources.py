@@ -215,7 +215,7 @@ def _degradations(cluster: Cluster, skipped: Collection[str]) -> Iterator[Proble
     """
     for each in (each for each in degradations(cluster) if each.instance.id not in skipped):
         subjects = [each.instance.xml_id, each.node.name]
-        if each.is_unavailable:
+        if each.is_error:
             remedy = "fix the cause: the cluster does not recover from it. The error ends with the next monitor"
             yield error("resource-unavailable", subjects, each.text, remedy)
         else:

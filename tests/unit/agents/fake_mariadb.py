@@ -16,6 +16,7 @@ for word; do case $word in --host=*) login=${word#*=} ;; esac; done
 case $(tee -a statements) in
 *information_schema.tables*) exit 0 ;;
 *'SHOW MASTER STATUS'*) exec cat master-status ;;
+*'SHOW SLAVE HOSTS'*) [ ! -e slave-hosts ] || exec cat slave-hosts ;;
 *innodb_sys_tables*) exec cat "tables-$login" ;;
 esac
 cat "answer-$login"

@@ -206,8 +206,21 @@ def test_an_outside_server_that_goes_on_confirming_is_an_error(
     servers.make_n2_the_primary()
     servers.set_answers(n2=answer(2, writable=1, clients=clients, senders=senders))
     assert servers.agent("monitor") == (DEGRADED_PROMOTED if named else PROMOTED)
-    assert servers.agent.reason.startswith(f"unavailable: a failover can lose writes, because {named} ") == bool(named)
+    assert servers.agent.reason.startswith(f"unsafe: a failover can lose writes, because {named} ") == bool(named)
     assert ("ACCOUNT LOCK" in servers.statements) == is_lock_tried
+
+
+@pytest.mark.parametrize(("port", "code"), [(3306, PROMOTED), (3307, DEGRADED_PROMOTED)])
+def test_a_second_server_on_a_node_does_not_pass_for_its_stopped_replica(
+    servers: Servers, port: int, code: int
+) -> None:
+    servers.make_n2_the_primary()
+    servers.set_answers(n2=answer(2, writable=1, senders=OWN_SENDERS), n3=SILENT)
+    servers.set_scores(n3="")
+    hosts = ["Server_id Host Port Master_id", "1 192.0.2.1 3306 2", f"22 192.0.2.3 {port} 2", ""]
+    (servers.folder / "slave-hosts").write_text("\n".join(hosts).replace(" ", "\t"))
+    assert servers.agent("monitor") == code
+    assert ("replication@192.0.2.3 confirms commits" in servers.agent.reason) == (port == 3307)
 
 
 @pytest.mark.parametrize("is_full", [False, True])

@@ -34,6 +34,13 @@ def test_a_resource_that_cannot_work_is_an_error_which_no_acceptance_covers(shor
     assert report(cluster, "n1", None).status().passes_check
 
 
+def test_a_service_that_works_unsafely_is_an_error_in_those_words(short_path):
+    problems = report(database(short_path), "n1", "unsafe: a failover can lose writes").status().problems
+    assert ("error", "db is unsafe on n1: a failover can lose writes") in [
+        (each.severity, each.text) for each in problems
+    ]
+
+
 def test_a_lasting_problem_outlives_the_failure_timeout(short_path):
     cluster = report(database(short_path), "n1", "unavailable: the disk is full")
     assert "resource-unavailable:db,n1" in [each.id for each in cluster.status(now_s=NOW_S + 3600).problems]
