@@ -16,6 +16,7 @@ from ha.postgresql.memory import Memory
 from ha.postgresql.primary import Primary, UnsafePrimary
 from ha.postgresql.queries import Queries
 from ha.postgresql.replica import NeedsRestart, Replica
+from ha.postgresql.rewinding import diverged_folder
 from ha.postgresql.server import NoConnection, Server
 from ha.postgresql.stopping import STOPPING
 from ha.postgresql.wal import Wal
@@ -99,7 +100,9 @@ class Monitor:
         replicas = self._queries.positions(followers).positions if found.slots else {}
         yield from health.warnings_of_primary(found, host, replicas, self._queries.refusals(followers))
         yield from self._check_any_server(state, found, host)
-        self._wal.return_unarchived()
+        if host.unarchived:
+            self._wal.withhold_undone(self._queries.position(), diverged_folder(self._server))
+            self._wal.return_unarchived()
 
     def _check_replica(self, state: State) -> Iterator[str]:
         if state.is_paused and (limits := self._server.control().higher_limits(state.limits)):
@@ -115,9 +118,11 @@ class Monitor:
         may_be_failover = rating.lacks_primary and unchanged_s < GRACE_S and not self._memory.has_failed
         if rating.reason and not may_be_failover:
             yield rating.reason
-        if state.is_streaming:  # Otherwise the files may be from a timeline whose number the primary has used too.
-            self._wal.archive_in_background()
         found, own = self._queries.health(), self._queries.position()
+        # Only a server that has reached the primary's timeline knows which of its WAL has survived.
+        if host.unarchived and state.is_streaming and own.timeline == state.timeline:
+            self._wal.withhold_undone(own, diverged_folder(self._server))
+            self._wal.archive_in_background()
         stalled_s = self._memory.record("replayed", own.replayed_lsn if own.replayed_lsn < own.lsn else None)
         is_waiting = state.is_streaming and own.replayed_lsn < own.lsn
         yield from health.warnings_of_replica(state, found, host, stalled_s if is_waiting else 0)

@@ -321,13 +321,12 @@ class Replica:
         return Rating(Score.NEVER, f"the replica receives no WAL: it cannot follow {primary}: {cause}")
 
     def _apply_for_promotion(self, survey: Survey, state: State) -> Rating:
-        cluster = self._cluster
+        cluster, details = self._cluster, [f"{name}: {text}" for name, text in survey.errors.items()]
         try:
             best = self._candidacy.choose_source(survey.answers, state.settings, cluster.sole_copies())
             score = Score.MOST_ADVANCED if best == cluster.node else Score.BEHIND
-            details = [f"{name}: {text}" for name, text in survey.errors.items()]
         except Error as error:
-            score, details = Score.NEVER, [str(error)]
+            score, details = Score.NEVER, [str(error), *details]
             if survey.strays:
                 details = [
                     *(f"the server on {name} {STRAY}, and does not count" for name in sorted(survey.strays)),

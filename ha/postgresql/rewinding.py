@@ -29,6 +29,11 @@ def timestamp() -> str:
     return time.strftime("%Y%m%d-%H%M%S")
 
 
+def diverged_folder(server: Server) -> Path:
+    """Return a new name for a folder with WAL that the primary lacks."""
+    return server.beside_data(f"diverged-{timestamp()}")
+
+
 def foreign_data_error(node: str) -> Error:
     return Error(
         f"the data is not from the history of the primary on {node}, and may have writes that the primary lacks",
@@ -68,7 +73,7 @@ class Rewinder:
         command = ("pg_rewind", "--target-pgdata", str(server.data), "--source-server", server.connection(node))
         with self._own_files_aside():
             self._check_can_finish(command)
-            kept, segment_bytes = server.beside_data(f"diverged-{timestamp()}"), server.control().segment_bytes
+            kept, segment_bytes = diverged_folder(server), server.control().segment_bytes
             self._wal.keep_from(fork_lsn, segment_bytes, kept)
             print(f"rewinding to follow {node}; the WAL that {node} lacks is kept in {kept}", file=sys.stderr)
             with self._unstartable_until_done(), self._wal.kept_for_replay(fork_lsn, segment_bytes):

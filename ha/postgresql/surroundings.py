@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import contextlib
 import re
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
@@ -54,8 +53,8 @@ def oom_protection() -> Iterator[None]:
     former = file.read_text()
     try:
         file.write_text(OOM_SCORE)
-    except PermissionError as error:
-        print(f"the server is not protected from the OOM killer: {error}", file=sys.stderr)
+    except PermissionError as error:  # The status would take a line of the standard error for the cause of a problem.
+        print(f"the server is not protected from the OOM killer: {error}")
     try:
         yield
     finally:

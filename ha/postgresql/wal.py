@@ -19,7 +19,7 @@ from pathlib import Path
 from ha.lib import proc, whole_file
 from ha.lib.errors import Error
 from ha.postgresql.control import Control
-from ha.postgresql.positions import parse_lsn
+from ha.postgresql.positions import Position, parse_lsn
 from ha.postgresql.server import Server
 
 ALL_FILES, SEGMENTS, HISTORIES = "*", "*[0-9A-F]", "*.history"
@@ -98,6 +98,20 @@ class Wal:
             whole_file.sync_folder(kept.parent)
             for status in statuses:  # An archive_command may refuse a file that the operator has archived since.
                 status.rename(status.with_suffix(".done"))
+
+    def withhold_undone(self, own: Position, aside: Path) -> None:
+        """Move the kept segments to `aside` that reach beyond the end of their timeline in the server's history.
+
+        A restore would replay them until the next timeline's first segment is archived. That has their earlier part.
+        """
+        server, segment_bytes = self._server, self._server.control().segment_bytes
+        ends = {each.timeline: each.lsn for each in own.history} | {own.timeline: own.lsn}
+        for file in (each for each in server.unarchived_files() if SEGMENT_NAME.fullmatch(each.name)):
+            if _start_of(file, segment_bytes) + segment_bytes > ends.get(int(file.name[:8], 16), 0):
+                print(f"{file.name} has undone writes, and is kept in {aside} instead of archived", file=sys.stderr)
+                with server.as_owner():
+                    aside.mkdir(mode=0o700, exist_ok=True)
+                    file.rename(aside / file.name)
 
     def archive_command(self) -> str:
         """Return the command with which the server would archive as a primary, or "" if it uses none."""

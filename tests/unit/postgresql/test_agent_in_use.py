@@ -37,6 +37,7 @@ def seconds_until_commits(manager):
         ("n1", "peers refused", "n2", "could not connect to the primary again: no pg_hba.conf entry"),
         ("n2", "peers refused", "n1", "could not follow n2: no pg_hba.conf entry"),
         ("n2", "peers refused", "n3", "n2: no pg_hba.conf entry"),
+        ("n2", "cut", "n2", "n1: timeout expired"),
         ("n2", "pause", "n2", "the replay is paused"),
         ("n2", "blocking reader", "n2", "the replay does not advance"),
         ("n2", "cut", "n2", "receives no WAL"),

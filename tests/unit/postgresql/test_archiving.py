@@ -7,6 +7,7 @@ import pytest
 
 from ha.postgresql.archiving import archive_kept_files, command_for
 from ha.postgresql.control import Control
+from ha.postgresql.positions import Position, Switch
 from ha.postgresql.surroundings import Surroundings
 from ha.postgresql.wal import Wal
 from tests.unit.postgresql.test_wal import FIRST, HISTORY, SECOND, SEGMENT_BYTES, THIRD, Folder, names
@@ -85,6 +86,23 @@ def test_without_a_command_the_files_stay(server, setting):
     server.values |= setting
     archive_kept_files(server)
     assert len(names(server.unarchived)) == 4 and not names(server.archive)
+
+
+@pytest.mark.parametrize(
+    ("history", "archived"),
+    [
+        ((Switch(1, 12 * SEGMENT_BYTES + 160, ""),), {FIRST, SECOND, THIRD}),
+        ((Switch(1, 11 * SEGMENT_BYTES, ""),), {FIRST, SECOND}),
+        ((Switch(1, 10 * SEGMENT_BYTES + 160, ""),), {FIRST}),
+    ],
+    ids=["switchover", "fork between segments", "fork in a segment"],
+)
+def test_writes_that_a_failover_has_undone_do_not_reach_the_archive(server, tmp_path, history, archived):
+    own = Position("1", history, 2, 20 * SEGMENT_BYTES, 20 * SEGMENT_BYTES, is_primary=False)
+    Wal(server).withhold_undone(own, tmp_path / "diverged")
+    archive_kept_files(server)
+    assert names(server.archive) == {*archived, HISTORY}
+    assert names(tmp_path / "diverged") == {FIRST, SECOND, THIRD} - archived
 
 
 def test_only_one_process_passes_the_files_on(server):

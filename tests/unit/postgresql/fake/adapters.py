@@ -272,6 +272,9 @@ class FakeWal(Wal):
         with self._changing("keep unarchived WAL") as host:
             host.kept, host.ready = host.kept | host.ready.keys(), {}
 
+    def withhold_undone(self, own, aside):
+        self._host("withhold undone WAL")
+
     def archive_in_background(self):
         with self._changing("start archiving") as host:
             host.is_archiving = bool(host.kept)
