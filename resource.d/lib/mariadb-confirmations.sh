@@ -52,6 +52,25 @@ is_own_host() {
 	return 1
 }
 
+# Add the hosts $1 to those from which a replica of the cluster has connected.
+note_seen() {
+	local each
+	recall seen || noted=''
+	for each in $1; do
+		is_among "$each" "$noted" || { noted="$noted${noted:+ }$each" && note seen "$noted"; }
+	done
+}
+
+# Succeed if the replica of node $1 has connected from an address of that name.
+connects_by_name() {
+	local each
+	recall seen || return
+	for each in $1 $(addresses_of "$1"); do
+		! is_among "$each" "$noted" || return 0
+	done
+	return 1
+}
+
 # Sort the senders of the server that was inspected last. Sets `own_hosts` and `strangers`, and succeeds if a stranger
 # confirms. `registered` of the senders are known to be the cluster's, whatever their addresses.
 has_outside_confirmer() {
@@ -68,6 +87,7 @@ has_outside_confirmer() {
 		esac
 		strangers="$strangers $sender"
 	done
+	note_seen "$own_hosts"
 	set -- $own_hosts
 	[ $# -ge $registered ] || knows_addresses=0
 	[ -n "$strangers" ] && [ "$replicas" -gt $((ending + ($# > registered ? $# : registered))) ]
@@ -81,11 +101,13 @@ list_hosts_on_other_ports() {
 		END { for (host in has_own_port) if (!has_own_port[host]) printf "%s ", host }'
 }
 
-# A replica may connect from another address than that of its node's name. Its server_id tells.
+# A replica may connect from another address than that of its node's name. Its server_id tells, although a cloned
+# machine has the same one.
 learn_own_addresses() {
 	local each host known
 	known=$(sql "$node" 'SHOW SLAVE HOSTS') || knows_addresses=0
 	for each in $peers; do
+		! connects_by_name "$each" || continue
 		host=$(sql_timeout_s=1 && inspect "$each" && echo "$known" | awk -v id="$server_id" '$1 == id { print $2; exit }')
 		[ -n "$host" ] || continue
 		registered=$((registered + 1))

@@ -72,21 +72,42 @@ last_change_in() {
 		END { exit !is_complete }'
 }
 
+# Set `last` to the last GTID in this node's binary logs that `last_change_in` finds. It is empty if there is none.
+find_last_change() {
+	local file=''
+	last=''
+	for file in $(sql "$node" 'SHOW BINARY LOGS' | awk 'NR > 1 { files = $1 " " files } END { print files }'); do
+		last=$(last_change_in "$file") || return
+		[ -z "$last" ] || break
+	done
+	[ -n "$file" ]
+}
+
+has_applied_more_than() {
+	inspect "$node" && [ "$applied" != "$1" ]
+}
+
+# Let this node's replica, which was inspected last, apply its relay log if such statements as FLUSH have stopped it.
+# This needs no primary. The relay log may have confirmed writes, and lasts only while the I/O thread runs.
+resume_after_harmless_statements() {
+	local last
+	[ "$apply_error" = 1950 ] && [ "$receiving" != No ] && ! was_stuck && find_last_change || return
+	case $last in *-"$server_id"-*) return 1 ;; esac
+	echo "going on after the statements up to $applied, which were run on this replica and have changed no data" >&2
+	sql "$node" 'SET GLOBAL gtid_strict_mode = OFF; START SLAVE SQL_THREAD' && await 2 has_applied_more_than "$applied"
+}
+
 # Let this node's replica, which was inspected last, go on if only such statements as FLUSH have stopped it.
 # They get a GTID in spite of read_only, and the strict mode then refuses the primary's GTID with the same number.
 skip_harmless_statements() {
-	local file last=''
+	local last
 	if holds "$primary_history" "$applied"; then
 		# The primary has skipped such statements as a replica, so the numbers in its own binary log are out of order.
 		[ "$apply_error" = 1950 ] && sql "$node" 'SET GLOBAL gtid_strict_mode = OFF; START SLAVE SQL_THREAD'
 		return
 	fi
 	case $applied in *,*) return 1 ;; *-"$server_id"-*) ;; *) return 1 ;; esac
-	for file in $(sql "$node" 'SHOW BINARY LOGS' | awk 'NR > 1 { files = $1 " " files } END { print files }'); do
-		last=$(last_change_in "$file") || return
-		[ -z "$last" ] || break
-	done
-	[ -n "$file" ] && holds "$primary_history" "$last" || return
+	find_last_change && holds "$primary_history" "$last" || return
 	echo "skipping the statements up to $applied, which were run on this replica and have changed no data" >&2
 	sql "$node" "SET GLOBAL $MAY_HAVE_LOST = 1; $STOP_RECEIVING STOP SLAVE; SET GLOBAL gtid_strict_mode = OFF;
 		SET GLOBAL gtid_slave_pos = IF('$last' = '', @@gtid_slave_pos, '$last')" && follow "$node" "$primary" slave_pos

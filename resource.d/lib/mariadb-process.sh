@@ -71,11 +71,16 @@ has_ended() {
 	! is_server
 }
 
+# A node outside node_list may run a MariaDB for another purpose. Only the agent starts one with this option.
+is_unrelated() {
+	! is_among "$node" "$OCF_RESKEY_node_list" && ! grep -qaF -e "--$MAY_HAVE_LOST" "/proc/$server_pid/cmdline"
+}
+
 # Sets `server_pid`. A server writes its pid file only after its crash recovery.
 is_running() {
 	local file
 	for file in "$OCF_RESKEY_pid" "$notes.starting"; do
-		{ read -r server_pid _ <"$file"; } 2>/dev/null && is_server && return
+		{ read -r server_pid _ <"$file"; } 2>/dev/null && is_server && ! is_unrelated && return
 	done
 	return 1
 }

@@ -268,6 +268,7 @@ has_enough_answers() {
 rate_without_primary() {
 	local best score=100 unreached=''
 	! is_stalled || score=10
+	if resume_after_harmless_statements; then survey && inspect "$node"; fi
 	if [ -n "$promoted" ] && ! is_among "$promoted" "$answered"; then
 		# The primary may be lost, and then the score must allow the failover.
 		unreached="cannot log in to the primary on $promoted; check its port $OCF_RESKEY_replication_port and the password"

@@ -95,6 +95,9 @@ END IF;"
 # An ending I/O thread connects to its source once more, which takes a second if that host is down. If the thread is
 # killed first, the signal of STOP SLAVE interrupts that attempt.
 STOP_RECEIVING="$RELEASE_LOCKS $(kill_threads "command = 'Slave_IO'" 'DO SLEEP(0.01);') STOP SLAVE IO_THREAD;"
+# With both threads stopped, a replica discards its relay log. One that a FLUSH has stopped can still apply that.
+STOP_FOR_ELECTION="IF NOT $IS_SKIPPING OR EXISTS (SELECT 1 FROM information_schema.processlist WHERE command = 'Slave_SQL')
+	THEN $STOP_RECEIVING END IF;"
 
 # Print the ports of the clients that have not answered $1 retransmissions, separated by commas.
 silent_ports() {
@@ -211,11 +214,11 @@ survey() {
 }
 
 # Read the lines $1 of state_of. Sets `answered`, `surveyed` for complete_server, `refused` to why a server has refused
-# the login, `own_state` to this node's line, and for a server that takes writes `primary`, `primary_position` and
-# `primary_history`.
+# the login, `own_state` to this node's line, `stopped_by_gtid` to a replica that the strict mode has stopped, and for a
+# server that takes writes `primary`, `primary_position` and `primary_history`.
 tally() {
 	local line lost_from position
-	answered='' surveyed='' refused='' primary='' own_state=''
+	answered='' surveyed='' refused='' primary='' own_state='' stopped_by_gtid=''
 	while read -r line && [ -n "$line" ]; do
 		load "$line" || {
 			[ -z "$refusal" ] || refused=$(why_no_login "$server")
@@ -226,6 +229,7 @@ tally() {
 		if [ "$applying" = Yes ]; then position=$applied,$received; else is_drained || lost_from=$source; fi
 		[ "$marked $applied $logged" != '1 - -' ] || lost_from=$EMPTY
 		[ "$server" != "$node" ] || own_state=$line
+		[ "$apply_error" != 1950 ] || [ "$receiving" = No ] || stopped_by_gtid=$server
 		answered="$answered $server" surveyed="$surveyed $server/$lost_from/$position/$position,$logged"
 		[ "$writable" = 0 ] || primary=$server primary_position=$applied primary_history=$applied,$logged
 	done <<END

@@ -17,6 +17,8 @@ case $(tee -a statements) in
 *information_schema.tables*) exit 0 ;;
 *'SHOW MASTER STATUS'*) exec cat master-status ;;
 *'SHOW SLAVE HOSTS'*) [ ! -e slave-hosts ] || exec cat slave-hosts ;;
+*'SHOW BINARY LOGS'*) [ ! -e binlog-events ] || exec printf 'Log_name\\nbinlog.000001\\n' ;;
+*'SHOW BINLOG EVENTS'*) exec cat binlog-events ;;
 *innodb_sys_tables*) exec cat "tables-$login" ;;
 esac
 cat "answer-$login"

@@ -223,6 +223,34 @@ def test_a_second_server_on_a_node_does_not_pass_for_its_stopped_replica(
     assert ("replication@192.0.2.3 confirms commits" in servers.agent.reason) == (port == 3307)
 
 
+def test_a_clone_with_the_server_id_of_a_replica_does_not_pass_for_it(servers: Servers) -> None:
+    servers.make_n2_the_primary()
+    servers.set_answers(n2=answer(2, writable=1, senders=OWN_SENDERS))
+    assert servers.agent("monitor") == PROMOTED
+    servers.set_answers(n2=answer(2, writable=1, senders="9/replication@192.0.2.9,7/replication@192.0.2.1"))
+    (servers.folder / "slave-hosts").write_text("1\t192.0.2.1\t3306\t2\n3\t192.0.2.9\t3306\t2\n")
+    assert servers.agent("monitor") == DEGRADED_PROMOTED
+    assert "replication@192.0.2.9 confirms commits" in servers.agent.reason and "ACCOUNT LOCK" in servers.statements
+
+
+@pytest.mark.parametrize(("statement", "goes_on"), [("FLUSH PRIVILEGES", True), ("DROP TABLE orders", False)])
+def test_without_a_primary_a_replica_applies_its_relay_log_after_a_flush(
+    servers: Servers, statement: str, goes_on: bool
+) -> None:
+    stopped = answer(2, applied="0-2-8", logged="0-1-7,0-2-8", Slave_SQL_Running="No", Last_SQL_Errno=1950)
+    servers.set_answers(n1=SILENT, n2=stopped)
+    events = ["Gtid|1|0|GTID 0-1-7", "Xid|1|0|COMMIT", "Gtid|2|0|GTID 0-2-8", f"Query|2|0|{statement}"]
+    (servers.folder / "binlog-events").write_text("".join(f"log|4|{each}\n" for each in events).replace("|", "\t"))
+    assert servers.agent("monitor") == DEGRADED
+    assert ("gtid_strict_mode = OFF; START SLAVE SQL_THREAD" in servers.statements) == goes_on
+
+
+def test_a_server_on_a_node_outside_the_list_is_left_alone(servers: Servers) -> None:
+    servers.agent.environment["OCF_RESKEY_node_list"] = "n1 n3 n4"
+    assert (servers.agent("monitor"), servers.agent("stop")) == (7, 0)
+    assert servers.process.poll() is None and not (servers.folder / "statements").exists()
+
+
 @pytest.mark.parametrize("is_full", [False, True])
 def test_a_primary_fails_if_its_commits_hang_although_a_replica_has_them(servers: Servers, is_full: bool) -> None:
     servers.make_n2_the_primary()
