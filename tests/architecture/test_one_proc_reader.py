@@ -20,6 +20,7 @@ OTHER_USES = {
     "drill/node.py": {"/etc/fstab"},  # it is split as bytes, and unescaped by ha.lib.proc
     "drill/sandbox.py": {"/proc"},
     "drill/uses.py": {"/proc"},
+    "postgresql/surroundings.py": {"/proc/self/oom_score_adj"},
     "rmd/io/reset.py": {"/proc/sysrq-trigger"},
     "toolsd/calls.py": {"/proc/self/"},
 }

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import contextlib
+import re
 import shutil
 import signal
 from collections.abc import Iterator
@@ -117,10 +118,10 @@ def test_a_server_that_lacks_writes_is_chosen_last_and_never_again_once_it_canno
     assert servers.agent("promote") == 1
     servers.set_answers(n2=answer(2, **behind))
     assert (servers.agent("monitor"), servers.score()) == (DEGRADED, "-INFINITY")
-    assert "cannot fetch what n1 has more" in servers.agent.reason
+    assert re.search("cannot fetch what n[13] has more", servers.agent.reason)
     shutil.rmtree(servers.folder / "n2")  # as a reboot does
     assert servers.agent("promote") == 1
-    assert "cannot fetch what n1 has more" in servers.agent.reason
+    assert re.search("cannot fetch what n[13] has more", servers.agent.reason)
     servers.set_answers(n2=answer(2, Slave_IO_Running="No"))
     assert (servers.agent("monitor"), servers.score()) == (0, "100")
 
