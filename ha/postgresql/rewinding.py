@@ -16,7 +16,8 @@ from ha.postgresql.server import Server
 from ha.postgresql.timelines import Timelines
 from ha.postgresql.wal import Wal
 
-KEEP_ALL_WAL = "1000TB"
+KEEP_ALL_WAL = "2000GB"
+"""Nearly the highest wal_keep_size that a 32-bit server accepts."""
 COPY = "to replace its data, run on that node: ha-postgresql copy"
 
 
