@@ -258,6 +258,7 @@ def test_a_replica_that_cannot_follow_is_reported_and_repaired() -> None:
             query(cluster, primary, "SELECT pg_switch_wal()")
             client.await_writes()  # The other replica confirms them, so it has the file that the checkpoint removes.
             query(cluster, primary, "CHECKPOINT")
+        alter_system(cluster, primary, "RESET wal_keep_size")  # The copy's checkpoint must not cut off the other too.
         repair_replication(cluster, primary, stale)
         await_problem(cluster, primary, "ha-postgresql copy")
         (copy,) = between(RETURN, LOSSES)
