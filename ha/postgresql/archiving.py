@@ -7,11 +7,14 @@ archive_command in the same way: as the owner, in the data's folder, and with th
 
 from __future__ import annotations
 
+import contextlib
 import os
 import re
+import shutil
 import signal
 import subprocess
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 from typing import TextIO
 
@@ -47,7 +50,7 @@ def archive_kept_files(server: Server, limit_s: float = FILE_LIMIT_S) -> None:
                     print(f"Heartbeat's agent: {file} is damaged; delete it, and make a new backup", file=log)
                     continue
                 command = command_for(template, os.path.relpath(file, server.data))
-                with wal.announced(file):
+                with _announced(server, file):
                     is_archived = _run(server, command, environment, log, limit_s)
                 if is_archived:
                     server.remove(file)
@@ -56,6 +59,20 @@ def archive_kept_files(server: Server, limit_s: float = FILE_LIMIT_S) -> None:
                 failures += 1
                 if failures == MOST_FAILURES:
                     return
+
+
+@contextlib.contextmanager
+def _announced(server: Server, kept_file: Path) -> Iterator[None]:
+    """Give a kept file a status as in pg_wal, from which pgBackRest's asynchronous mode takes its work."""
+    status = kept_file.parent / "archive_status" / f"{kept_file.name}.ready"
+    with server.as_owner():
+        status.parent.mkdir(mode=0o700, exist_ok=True)
+        status.touch(0o600)
+    try:
+        yield
+    finally:
+        with server.as_owner():
+            shutil.rmtree(status.parent)
 
 
 def _run(server: Server, command: str, environment: dict[str, str], log: TextIO, limit_s: float) -> bool:

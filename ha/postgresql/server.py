@@ -326,8 +326,9 @@ class Server:
     def launch(self, limits: Mapping[str, int], timeout_s: int) -> None:
         """Start the server with at least these limits. Return when it is ready or has ended, or after the timeout."""
         self.remove(self.pid_file)
+        reader = self._spawn_surroundings_reader()  # It runs beside the next step, because a switchover waits for both.
         settings = self._command_line(limits)
-        environment, pg_ctl_options = self.surroundings()
+        environment, pg_ctl_options = _surroundings_or_default(reader)
         # pg_ctl exports its own folder as PGDATA, and the server takes the last one for its configuration.
         options = shlex.join(["-D", str(self.config), *(f"--{name}={value}" for name, value in settings.items())])
         ours = ("-o", options, "-w", "-t", str(timeout_s))  # They come last, and so override the operator's.
@@ -343,20 +344,16 @@ class Server:
 
     _oom_protection = staticmethod(oom_protection)
 
+    def _spawn_surroundings_reader(self) -> subprocess.Popen[str]:
+        return self._spawn(PERL, "-e", READ_FILES, *self.name.split("/"))
+
     def read_surroundings(self) -> Surroundings:
         """Return what Debian would start the server with. Raise Error if one of its files is invalid."""
-        try:
-            return parse_surroundings(self.run(PERL, "-e", READ_FILES, *self.name.split("/")))
-        except Error as error:
-            raise without_quoted_line(error) from None
+        return _surroundings_from(self._spawn_surroundings_reader())
 
     def surroundings(self) -> Surroundings:
         """Like `read_surroundings`, but only log a mistake, because a failover may need this server."""
-        try:
-            return self.read_surroundings()
-        except Error as error:
-            print(f"ignoring the server's files environment and pg_ctl.conf: {error}", file=sys.stderr)
-            return parse_surroundings("")
+        return _surroundings_or_default(self._spawn_surroundings_reader())
 
     def _command_line(self, limits: Mapping[str, int]) -> dict[str, str]:
         asked = {name: self._spawn("postgres", "-C", name, "-D", self.config) for name in (*SAFE_VALUES, *LIMITS)}
@@ -442,6 +439,21 @@ class Server:
 
     def query(self, script: str, node: str | None = None, timeout_s: float = FOREVER_S) -> str:
         return output_of(self.psql(script, node), timeout_s).strip()
+
+
+def _surroundings_from(reader: subprocess.Popen[str]) -> Surroundings:
+    try:
+        return parse_surroundings(output_of(reader, FOREVER_S))
+    except Error as error:
+        raise without_quoted_line(error) from None
+
+
+def _surroundings_or_default(reader: subprocess.Popen[str]) -> Surroundings:
+    try:
+        return _surroundings_from(reader)
+    except Error as error:
+        print(f"ignoring the server's files environment and pg_ctl.conf: {error}", file=sys.stderr)
+        return parse_surroundings("")
 
 
 def output_of(process: subprocess.Popen[str], timeout_s: float) -> str:

@@ -9,7 +9,6 @@ import fcntl
 import os
 import re
 import shlex
-import shutil
 import signal
 import subprocess
 import sys
@@ -168,19 +167,6 @@ class Wal:
             yield is_locked
         finally:
             os.close(descriptor)
-
-    @contextlib.contextmanager
-    def announced(self, kept_file: Path) -> Iterator[None]:
-        """Give a kept file a status as in pg_wal, from which pgBackRest's asynchronous mode takes its work."""
-        status = kept_file.parent / "archive_status" / f"{kept_file.name}.ready"
-        with self._server.as_owner():
-            status.parent.mkdir(mode=0o700, exist_ok=True)
-            status.touch(0o600)
-        try:
-            yield
-        finally:
-            with self._server.as_owner():
-                shutil.rmtree(status.parent)
 
     def return_unarchived(self) -> None:
         """Give the kept files to the archiver of the server, which is the primary again."""
