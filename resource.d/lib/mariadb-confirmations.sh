@@ -34,41 +34,39 @@ addresses_of() {
 	return $status
 }
 
+# Add the words $2 to the note with the name $1, and set `noted` to the result.
+add_to_note() {
+	local each
+	recall "$1" || noted=''
+	for each in $2; do
+		is_among "$each" "$noted" || { noted="$noted${noted:+ }$each" && note "$1" "$noted"; }
+	done
+}
+
 # Add the addresses $1 to `own_addresses`. They are noted, because a lost node's connection outlives its answers.
 add_own_addresses() {
+	add_to_note addresses "$1"
+	own_addresses=$noted
+}
+
+# Succeed if the host $1, or one of its addresses, is among the words $2.
+is_host_among() {
 	local each
-	for each in $1; do
-		is_among "$each" "$own_addresses" || own_addresses="$own_addresses $each"
+	! is_among "$1" "$2" || return 0
+	for each in $(addresses_of "$1"); do
+		! is_among "$each" "$2" || return 0
 	done
-	note addresses "$own_addresses"
+	return 1
 }
 
 is_own_host() {
-	local each
-	! is_among "$1" "$own_addresses" || return 0
-	for each in $(addresses_of "$1"); do
-		! is_among "$each" "$own_addresses" || return 0
-	done
-	return 1
+	is_host_among "$1" "$own_addresses"
 }
 
-# Add the hosts $1 to those from which a replica of the cluster has connected.
-note_seen() {
-	local each
-	recall seen || noted=''
-	for each in $1; do
-		is_among "$each" "$noted" || { noted="$noted${noted:+ }$each" && note seen "$noted"; }
-	done
-}
-
-# Succeed if the replica of node $1 has connected from an address of that name.
+# Succeed if the replica of node $1 has connected from an address of that name. The note `seen` has the hosts from
+# which the cluster's replicas have connected.
 connects_by_name() {
-	local each
-	recall seen || return
-	for each in $1 $(addresses_of "$1"); do
-		! is_among "$each" "$noted" || return 0
-	done
-	return 1
+	recall seen && is_host_among "$1" "$noted"
 }
 
 # Sort the senders of the server that was inspected last. Sets `own_hosts` and `strangers`, and succeeds if a stranger
@@ -87,7 +85,7 @@ has_outside_confirmer() {
 		esac
 		strangers="$strangers $sender"
 	done
-	note_seen "$own_hosts"
+	add_to_note seen "$own_hosts"
 	set -- $own_hosts
 	[ $# -ge $registered ] || knows_addresses=0
 	[ -n "$strangers" ] && [ "$replicas" -gt $((ending + ($# > registered ? $# : registered))) ]
@@ -155,7 +153,6 @@ find_outside_confirmer() {
 	[ "$replicas" != 0 ] || return
 	# A connection never changes its kind.
 	if recall senders && [ "$noted" = "$replicas $senders" ]; then return 1; fi
-	! recall addresses || own_addresses=$noted
 	found=$(addresses_of $OCF_RESKEY_node_list) || knows_addresses=0
 	add_own_addresses "$found"
 	on_other_ports=$(list_hosts_on_other_ports)

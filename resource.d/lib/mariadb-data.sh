@@ -16,6 +16,7 @@
 # Unlike information_schema.tables, this needs no privilege on the tables.
 LIST_TABLES="SELECT name FROM information_schema.innodb_sys_tables
 	WHERE name LIKE '%/%' AND name NOT REGEXP '^mysql/|/#sql|/FTS_'"
+APPLY_OUT_OF_ORDER='SET GLOBAL gtid_strict_mode = OFF; START SLAVE SQL_THREAD'
 
 # Erase the record `new` if this node's server has all tables of the nodes $1. Otherwise set `lacking` to the reason.
 compare_tables() {
@@ -94,7 +95,7 @@ resume_after_harmless_statements() {
 	[ "$apply_error" = 1950 ] && [ "$receiving" != No ] && ! was_stuck && find_last_change || return
 	case $last in *-"$server_id"-*) return 1 ;; esac
 	echo "going on after the statements up to $applied, which were run on this replica and have changed no data" >&2
-	sql "$node" 'SET GLOBAL gtid_strict_mode = OFF; START SLAVE SQL_THREAD' && await 2 has_applied_more_than "$applied"
+	sql "$node" "$APPLY_OUT_OF_ORDER" && await 2 has_applied_more_than "$applied"
 }
 
 # Let this node's replica, which was inspected last, go on if only such statements as FLUSH have stopped it.
@@ -103,7 +104,7 @@ skip_harmless_statements() {
 	local last
 	if holds "$primary_history" "$applied"; then
 		# The primary has skipped such statements as a replica, so the numbers in its own binary log are out of order.
-		[ "$apply_error" = 1950 ] && sql "$node" 'SET GLOBAL gtid_strict_mode = OFF; START SLAVE SQL_THREAD'
+		[ "$apply_error" = 1950 ] && sql "$node" "$APPLY_OUT_OF_ORDER"
 		return
 	fi
 	case $applied in *,*) return 1 ;; *-"$server_id"-*) ;; *) return 1 ;; esac
