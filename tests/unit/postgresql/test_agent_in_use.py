@@ -186,6 +186,15 @@ def test_the_files_that_a_former_primary_has_left_reach_the_archive(end):
     assert manager.run(20, lambda: "waiting" in world.archive) and manager.primary != "n1"
 
 
+@pytest.mark.parametrize("node", ["n1", "n2"], ids=["on the primary", "on a replica"])
+def test_kept_files_with_undone_writes_stay_out_of_the_archive(node):
+    manager = running_cluster(has_archive=True)
+    world = manager.world
+    world[node].kept, world[node].undone = {"survived", "undone"}, {"undone"}
+    assert manager.run(20, lambda: "survived" in world.archive) and manager.primary == "n1"
+    assert "undone" not in world.archive
+
+
 def test_a_stop_of_all_servers_leaves_the_unarchived_files_to_postgresql():
     manager = running_cluster(has_archive=True)
     manager.world["n1"].archiver_hangs, manager.banned = True, {"n1", "n2", "n3"}

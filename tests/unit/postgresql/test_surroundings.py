@@ -41,6 +41,19 @@ def test_only_the_started_server_is_protected_from_the_oom_killer(tmp_path, monk
     assert file.read_text() == "0\n"
 
 
+def test_a_refused_oom_score_is_a_notice_and_no_error(tmp_path, monkeypatch, capsys):
+    def refuse(file, text):
+        if int(text) < 0:
+            raise PermissionError("Permission denied")
+
+    file = tmp_path / "oom_score_adj"
+    file.write_text("0\n")
+    monkeypatch.setattr(surroundings, "OOM_SCORE_FILE", str(file))
+    monkeypatch.setattr(type(file), "write_text", refuse)
+    with oom_protection():
+        assert capsys.readouterr() == ("the server is not protected from the OOM killer: Permission denied\n", "")
+
+
 @pytest.mark.parametrize(("version", "is_set"), [(15, False), (16, False), (17, True), (19, True)])
 def test_the_agents_sessions_override_only_the_timeouts_that_a_version_has(version, is_set):
     assert ("transaction_timeout=0" in session_options(version)) == is_set

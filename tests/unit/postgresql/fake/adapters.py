@@ -273,7 +273,8 @@ class FakeWal(Wal):
             host.kept, host.ready = host.kept | host.ready.keys(), {}
 
     def withhold_undone(self, own, aside):
-        self._host("withhold undone WAL")
+        with self._changing("withhold undone WAL") as host:
+            host.kept -= host.undone
 
     def archive_in_background(self):
         with self._changing("start archiving") as host:
