@@ -155,9 +155,12 @@ class Server:
             whole_file.replace(path, text.encode(), mode=mode)
 
     def read(self, path: Path) -> str:
-        """Return the file's text, or "" if there is no such file."""
+        """Return the file's text, or "" if there is no such file. An ending server deletes its own at any moment."""
         with self.as_owner():
-            return path.read_text(errors="replace") if whole_file.exists(path) else ""
+            try:
+                return path.read_text(errors="replace")
+            except (FileNotFoundError, NotADirectoryError):
+                return ""
 
     def exists(self, path: Path) -> bool:
         with self.as_owner():
