@@ -5,9 +5,19 @@ from __future__ import annotations
 
 from tests.lab.hosts import wait_until
 from tests.machines.cluster import TIMEOUT_S, Cluster
-from tests.machines.mariadb_recipe import await_healthy, query
+from tests.machines.mariadb_recipe import await_healthy, primaries, query
 from tests.machines.recipes import await_no_warning
-from tests.machines.test_mariadb import await_problem, await_threads, database, losing_no_write, roles, server_pids
+from tests.machines.test_mariadb import (
+    await_problem,
+    await_threads,
+    cut_replication,
+    database,
+    lose,
+    losing_no_write,
+    power_on,
+    roles,
+    server_pids,
+)
 
 OUTSIDER = "mariadb --no-defaults --socket=/tmp/outsider/socket -e"
 EXPIRED_CERTIFICATE = """cd /etc/mysql && openssl req -newkey rsa:2048 -nodes -subj /CN=db -keyout db.key -out db.csr &&
@@ -74,3 +84,16 @@ def test_an_outside_replica_a_flush_a_certificate_and_a_hang() -> None:
         cluster.run(replica, f"ha node standby {replica} && echo 0-1-1 >/var/lib/mysql/ha-sole-copy")
         assert "may have been acknowledged" in cluster[replica].run("ha-mariadb copy", check=False).stderr
         cluster.run(replica, f"ha node online {replica} && ha-mariadb copy --force")
+
+
+def test_a_flush_on_the_only_complete_replica_does_not_block_the_failover() -> None:
+    with database() as cluster:
+        primary, flushed, behind = roles(cluster)
+        cut_replication(cluster, primary, behind)
+        query(cluster, flushed, "STOP SLAVE SQL_THREAD; FLUSH PRIVILEGES; START SLAVE")
+        query(cluster, primary, "CREATE DATABASE after_flush")
+        lose(cluster, primary)
+        (successor,) = wait_until(lambda: primaries(cluster), TIMEOUT_S, every=1, what="a promotion")
+        query(cluster, successor, "CREATE TABLE after_flush.confirmed (id INT PRIMARY KEY)")
+        power_on(cluster, primary)
+        await_healthy(cluster)
