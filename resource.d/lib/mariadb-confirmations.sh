@@ -45,7 +45,7 @@ add_to_note() {
 
 # Add the addresses $1 to `own_addresses`. They are noted, because a lost node's connection outlives its answers.
 add_own_addresses() {
-	add_to_note addresses "$1"
+	add_to_note addresses "$own_addresses $1"
 	own_addresses=$noted
 }
 
