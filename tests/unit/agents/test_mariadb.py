@@ -148,6 +148,17 @@ EnvironmentFiles={tmp_path}/absent (ignore_errors=yes)"""
     assert environment.keys() - expected.keys() == {"HOME", "LOGNAME", "SHELL"}
 
 
+@pytest.mark.parametrize("folder", ["state", "a-file/state"], ids=["noted", "the note cannot be written"])
+def test_the_addresses_of_the_clusters_replicas_add_up(tmp_path: Path, folder: str) -> None:
+    (tmp_path / "a-file").touch()
+    script = """for library in gtids process confirmations; do . "$0/mariadb-$library.sh"; done
+        state_dir=$1 notes=$1/notes server_pid=4711
+        add_own_addresses '192.0.2.1 192.0.2.2'; add_own_addresses '192.0.2.2 192.0.2.3'; echo "$own_addresses"
+    """
+    line = ["sh", "-c", script, RESOURCES / "lib", tmp_path / folder]
+    assert subprocess.check_output(line, text=True) == "192.0.2.1 192.0.2.2 192.0.2.3\n"
+
+
 def test_a_probe_without_a_server_needs_no_program(tmp_path: Path) -> None:
     agent = Agent(tmp_path, "ocf/heartbeat", "MariaDBReplication", pid=str(tmp_path / "pid"), client_binary="none")
     assert agent("monitor") == 7
