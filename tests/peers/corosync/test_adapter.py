@@ -141,7 +141,7 @@ def test_messages_arrive_whole_and_in_order_in_bounded_turns(pair):
 
 def test_the_last_message_of_an_exiting_worker_arrives(pair):
     leaver, other = pair
-    # corosync reports the quorum while it is still synchronizing, and refuses messages until that has ended.
+    # corosync may refuse a message so soon after a join, and the exit below does not wait for its answer.
     wait_for(lambda: leaver.ask(SendPieces((b"first",))) == Accepted(1), "corosync takes messages")
     assert other.next(Delivered).data == b"first"
     leaver.start(SendPieces((b"last",)))

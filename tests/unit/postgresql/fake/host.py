@@ -61,10 +61,10 @@ class Host:
         """The server admits no login until it gets later WAL: after a rewind, or with over 64 subtransactions."""
         self.ready, self.kept = {}, set()
         """The WAL files that wait for the archiver, with their times, and those in the folder `unarchived`."""
-        self.undone = set()
-        """Those of them that reach beyond the end of their timeline. Tests set this."""
         self.is_archiving = False
         """The agent's program for the latter runs."""
+        self.undone = set()
+        """The kept WAL files that reach beyond the end of their timeline. Tests set this."""
         self.saved_wal = []
         """The records that rewinds have kept."""
         self.end_faults()
